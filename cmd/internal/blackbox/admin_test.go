@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 // TestShutdown: a client's SHUTDOWN is a clean stop of this node alone.
@@ -36,7 +38,7 @@ func TestConfigRewrite(t *testing.T) {
 	c := startCluster(t, 1, "--config", file)
 	s := c.n(1)
 	get := func(name string) string {
-		m := asMap(s.do("CONFIG", "GET", name))
+		m := launch.AsMap(s.do("CONFIG", "GET", name))
 		text, _ := m[name].(string)
 		return text
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -41,7 +42,7 @@ func startSeaweedFS(t *testing.T) string {
 	}
 	t.Cleanup(func() { _ = server.Wait() }) // the end of the context has killed it
 
-	client, err := minio.New(loopback(first), &minio.Options{Creds: credentials.NewStaticV4("KEYID", "s3cret", ""), MaxRetries: 1})
+	client, err := minio.New(launch.Loopback(first), &minio.Options{Creds: credentials.NewStaticV4("KEYID", "s3cret", ""), MaxRetries: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

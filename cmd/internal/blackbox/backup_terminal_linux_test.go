@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 // pseudoTerminal is a terminal of 100 columns, with the program running on it.
@@ -41,7 +43,7 @@ func startOnTerminal(t *testing.T, args ...string) *pseudoTerminal {
 	}
 	defer slave.Close()
 	cmd := exec.CommandContext(t.Context(), binary, args...)
-	cmd.Env = append(withoutSettings(os.Environ()), "TERM=xterm")
+	cmd.Env = append(launch.Environ(), "TERM=xterm")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = slave, slave, slave
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	if err := cmd.Start(); err != nil {

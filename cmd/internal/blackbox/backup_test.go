@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -155,7 +156,7 @@ func TestBackupOutlivesItsNode(t *testing.T) {
 	go func() {
 		select {
 		case <-held:
-			_ = c.n(1).cmd.Process.Kill()
+			_ = c.n(1).process.Signal(syscall.SIGKILL)
 			cut()
 		case <-t.Context().Done():
 		}

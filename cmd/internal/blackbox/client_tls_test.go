@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 // clientCerts is a folder with the files that the manual makes for TLS between clients and nodes.
@@ -153,7 +155,7 @@ func TestTLSBesidePlainPorts(t *testing.T) {
 func testTLSBesidePlainPorts(t *testing.T, older string) {
 	certs, c, extra := makeClientCerts(t), newCluster(t, 3, "--n", "1"), freePorts(t, 1)
 	n1, n2, n3 := c.n(1), c.n(2), c.n(3)
-	certs.serveAt(n1, loopback(extra))
+	certs.serveAt(n1, launch.Loopback(extra))
 	certs.serveAt(n2, n2.addr())
 	n3.program = older
 	c.found()
@@ -164,8 +166,8 @@ func testTLSBesidePlainPorts(t *testing.T, older string) {
 	plain := redis.NewClient(&redis.Options{Addr: n1.clusterAddr()})
 	defer plain.Close()
 	for rdb, ports := range map[*redis.Client][]string{
-		plain:                                 {n1.clusterAddr(), n3.clusterAddr()},
-		certs.client(t, loopback(extra+3000)): {loopback(extra + 3000), n2.clusterAddr()},
+		plain: {n1.clusterAddr(), n3.clusterAddr()},
+		certs.client(t, launch.Loopback(extra+3000)): {launch.Loopback(extra + 3000), n2.clusterAddr()},
 	} {
 		eventually(t, "the slots are at "+fmt.Sprint(ports), func() error { return namesOnly(t, rdb, ports) })
 	}

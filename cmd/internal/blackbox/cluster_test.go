@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 // cluster is some nodes that were started together, n1 first.
@@ -42,7 +44,7 @@ func newCluster(t *testing.T, n int, args ...string) *cluster {
 	first := freePorts(t, n)
 	var all []string
 	for i := range n {
-		all = append(all, loopback(first+i+1000))
+		all = append(all, launch.Loopback(first+i+launch.GossipOffset))
 	}
 	for i := range n {
 		own := append([]string{"--join", strings.Join(all, ",")}, args...)
@@ -73,19 +75,11 @@ func (s *server) sees(members int) error {
 	if !s.alive() {
 		s.t.Fatalf("%s has ended with exit code %d", s.name, s.wait())
 	}
-	states, err := s.members()
+	status, err := s.try("DCLUSTER", "STATUS")
 	if err != nil {
 		return err
 	}
-	if len(states) != members {
-		return fmt.Errorf("knows %d members, want %d", len(states), members)
-	}
-	for name, m := range states {
-		if m["state"] != "up" || m["coming"] != "0" {
-			return fmt.Errorf("member %s is %v", name, m)
-		}
-	}
-	return nil
+	return launch.CheckMembers(status, members)
 }
 
 // members returns the members of DCLUSTER STATUS by name, all as text.
@@ -94,35 +88,19 @@ func (s *server) members() (map[string]map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, ok := asMap(reply)["members"].([]any)
+	list, ok := launch.AsMap(reply)["members"].([]any)
 	if !ok {
 		return nil, fmt.Errorf("DCLUSTER STATUS has no members: %v", reply)
 	}
 	out := map[string]map[string]string{}
 	for _, m := range list {
 		fields := map[string]string{}
-		for k, v := range asMap(m) {
+		for k, v := range launch.AsMap(m) {
 			fields[k] = fmt.Sprint(v)
 		}
 		out[fields["name"]] = fields
 	}
 	return out, nil
-}
-
-// asMap reads a map of RESP2, a flat array, or of RESP3.
-func asMap(reply any) map[string]any {
-	out := map[string]any{}
-	switch reply := reply.(type) {
-	case []any:
-		for i := 0; i+1 < len(reply); i += 2 {
-			out[fmt.Sprint(reply[i])] = reply[i+1]
-		}
-	case map[any]any:
-		for k, v := range reply {
-			out[fmt.Sprint(k)] = v
-		}
-	}
-	return out
 }
 
 // sibling is one value of DGET … WITHCLOCKS.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 // hasUsers returns nil if the node has exactly these users, given in order.
@@ -97,7 +99,7 @@ func TestConcurrentChangesToUsers(t *testing.T) {
 	}
 	admins.Wait()
 	c.wantClusterUsers("default shared")
-	if patterns := asMap(c.n(2).do("ACL", "GETUSER", "shared"))["keys"]; strings.Count(fmt.Sprint(patterns), "~") != 3*each {
+	if patterns := launch.AsMap(c.n(2).do("ACL", "GETUSER", "shared"))["keys"]; strings.Count(fmt.Sprint(patterns), "~") != 3*each {
 		t.Errorf("want %d patterns: %v", 3*each, patterns)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/tidwall/redcon"
 
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -113,7 +114,7 @@ func startActivePair(t *testing.T) *activePair {
 // startKeyDBProxy returns the address of a proxy that adds fields to INFO, where the last one of a name counts. It
 // has the server itself give each altered reply, by an ECHO or a script, so that replies keep their order.
 func startKeyDBProxy(t *testing.T, server string, fields func() string) string {
-	listener, err := net.Listen("tcp", loopback(freePorts(t, 1)))
+	listener, err := net.Listen("tcp", launch.Loopback(freePorts(t, 1)))
 	if err != nil {
 		t.Fatal(err)
 	}

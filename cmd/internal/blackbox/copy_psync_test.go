@@ -16,6 +16,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -300,7 +301,7 @@ func TestCopyLogsInOnEachSide(t *testing.T) {
 	to := startCluster(t, 1, "--requirepass", "target-secret").n(1)
 	from.do("SET k v", "ACL SETUSER mover on >source-secret ~* &* +@all")
 	args := []string{
-		"rediss://mover:source-secret@" + loopback(port), to.addr(),
+		"rediss://mover:source-secret@" + launch.Loopback(port), to.addr(),
 		"--from-cacert", certs.path("ca.crt"), "--from-cert", certs.path("app.crt"), "--from-key", certs.path("app.key"),
 	}
 	wantFailure(t, "without a password", dynaring(t, append([]string{"copy"}, args...)...), "DYNARING_TO_PASS")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/resp/fidelity"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
@@ -21,7 +22,7 @@ type redisServer struct {
 	program string
 	addr    string
 	args    []string
-	cmd     *exec.Cmd
+	process *launch.Process
 }
 
 // withoutPSYNC are the arguments of a redis-server that has no replicas, as in a cloud.
@@ -50,8 +51,8 @@ func startProgram(t *testing.T, program string, args ...string) *redisServer {
 
 func (r *redisServer) start() {
 	r.t.Helper()
-	r.cmd = exec.Command(r.program, r.args...)
-	if err := r.cmd.Start(); err != nil {
+	var err error
+	if r.process, err = (launch.Command{Program: r.program, Args: r.args, LogFile: os.DevNull}).Start(); err != nil {
 		r.t.Fatal(err)
 	}
 	client := r.rdb(0)
@@ -59,10 +60,7 @@ func (r *redisServer) start() {
 	eventually(r.t, "redis-server answers", func() error { return client.Ping(r.t.Context()).Err() })
 }
 
-func (r *redisServer) kill() {
-	_ = r.cmd.Process.Kill() // it may be dead already
-	_ = r.cmd.Wait()
-}
+func (r *redisServer) kill() { r.process.Kill() }
 
 // rdb returns a new client of a database.
 func (r *redisServer) rdb(db int) *redis.Client {
@@ -111,7 +109,7 @@ func startCopy(t *testing.T, args ...string) *runningCopy {
 	}
 	defer log.Close()
 	c.cmd = exec.CommandContext(t.Context(), binary, append([]string{"copy"}, args...)...)
-	c.cmd.Env, c.cmd.Stderr = withoutSettings(os.Environ()), log
+	c.cmd.Env, c.cmd.Stderr = launch.Environ(), log
 	if err := c.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

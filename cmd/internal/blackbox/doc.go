@@ -2,6 +2,8 @@
 // real clients in Go, JavaScript, Python, PHP, Ruby and C. The tests see a node as its users
 // do, through its ports, its exit code and its log, and must never import the node's code.
 //
+// Package launch runs the processes, and server_test.go binds them to a test.
+//
 // Tests run in parallel, scheduled by scheduler_test.go. A new test begins with t.Parallel(), and
 // starts its nodes in one of two ways:
 //

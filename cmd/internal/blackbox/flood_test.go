@@ -75,7 +75,7 @@ func offer(c net.Conn, data string) {
 // peakMemory returns the most resident memory that the node's process has had, in MiB.
 func (s *server) peakMemory() int {
 	s.t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.process.PID()))
 	found := regexp.MustCompile(`VmHWM:\s*(\d+) kB`).FindSubmatch(status)
 	if found == nil {
 		s.t.Skipf("the resident memory of a process is unknown here: %v", err)
@@ -87,7 +87,7 @@ func (s *server) peakMemory() int {
 // openFiles returns how many file descriptors the node's process has.
 func (s *server) openFiles() int {
 	s.t.Helper()
-	files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", s.cmd.Process.Pid))
+	files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", s.process.PID()))
 	if err != nil {
 		s.t.Skipf("the open files of a process are unknown here: %v", err)
 	}

@@ -8,12 +8,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 // clusterID returns the cluster that the node says it is in.
 func (s *server) clusterID() string {
 	s.t.Helper()
-	return fmt.Sprint(asMap(s.do("DCLUSTER", "STATUS"))["cluster"])
+	return fmt.Sprint(launch.AsMap(s.do("DCLUSTER", "STATUS"))["cluster"])
 }
 
 // isAwaitingInit returns nil if the node is new, answers LOADING and says what to do.
@@ -127,7 +129,7 @@ func TestInitWithoutAll(t *testing.T) {
 func TestInvalidSettingsFailStartup(t *testing.T) {
 	t.Parallel()
 	first := freePorts(t, 4)
-	waiting := newServer(t, "n1", first, "--join", loopback(first+1000), "--cluster-secret", "s3cret")
+	waiting := newServer(t, "n1", first, "--join", launch.Loopback(first+1000), "--cluster-secret", "s3cret")
 	waiting.start()
 	eventually(t, "n1 waits", waiting.isAwaitingInit)
 	for i, c := range []struct {

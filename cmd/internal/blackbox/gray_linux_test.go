@@ -65,7 +65,7 @@ var grayFaults = []grayFault{
 	}},
 	{"has no file descriptors left", "no file descriptors", func(c *labCluster) func() {
 		var limit unix.Rlimit
-		pid := c.n(3).cmd.Process.Pid
+		pid := c.n(3).process.PID()
 		must(c.t, unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &limit))
 		must(c.t, unix.Prlimit(pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Max: limit.Max}, nil))
 		return func() { must(c.t, unix.Prlimit(pid, unix.RLIMIT_NOFILE, &limit, nil)) }

@@ -11,9 +11,11 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
-func (s *server) httpAddr() string { return loopback(s.port + 2000) }
+func (s *server) httpAddr() string { return launch.Loopback(s.port + 2000) }
 
 // httpCaller sends each request on a new connection.
 type httpCaller struct {
@@ -82,7 +84,7 @@ func TestHTTPAuth(t *testing.T) {
 func TestHTTPAuthBeforeUsersAreKnown(t *testing.T) {
 	t.Parallel()
 	port := freePorts(t, 2)
-	s := newServer(t, "n1", port, "--http-auth", "--join", loopback(port+1))
+	s := newServer(t, "n1", port, "--http-auth", "--join", launch.Loopback(port+1))
 	s.start()
 	s.wantReady("loading", "")
 	anybody := httpCaller{base: "http://" + s.httpAddr()}
@@ -127,8 +129,8 @@ func startOnAllPorts(t *testing.T, args ...string) (*server, *tls.Config) {
 
 	port := freePorts(t, 4)
 	s := newServer(t, "n1", port, append(guarded(
-		"--http-auth", "--tls-addr", loopback(port+1),
-		"--sentinel-addr", loopback(port+2), "--tls-sentinel-addr", loopback(port+3),
+		"--http-auth", "--tls-addr", launch.Loopback(port+1),
+		"--sentinel-addr", launch.Loopback(port+2), "--tls-sentinel-addr", launch.Loopback(port+3),
 		"--tls-cert-file", file("node.crt"), "--tls-key-file", file("node.key"), "--tls-ca-cert-file", file("ca.crt"),
 	), args...)...)
 	s.pass = "secret"

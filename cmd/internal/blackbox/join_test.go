@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 // TestJoinerWithConflictingFlags: a joining node whose flags conflict with the cluster's
@@ -42,7 +44,7 @@ func TestJoinerAdoptsClusterSettings(t *testing.T) {
 	s := newServer(t, "n2", freePorts(t, 1), "--join", c.n(1).gossipAddr())
 	s.start()
 	eventually(t, "n2 is a member", func() error { return s.sees(2) })
-	status := asMap(s.do("DCLUSTER", "STATUS"))
+	status := launch.AsMap(s.do("DCLUSTER", "STATUS"))
 	if got := fmt.Sprint(status["n"], status["partitions"]); got != "2 64" {
 		t.Errorf("n and partitions are %s, want 2 64", got)
 	}

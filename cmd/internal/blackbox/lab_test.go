@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
@@ -114,7 +115,7 @@ func (s *server) thaw()   { s.signal(syscall.SIGCONT) }
 
 func (s *server) signal(sig syscall.Signal) {
 	s.t.Helper()
-	if err := s.cmd.Process.Signal(sig); err != nil {
+	if err := s.process.Signal(sig); err != nil {
 		s.t.Fatalf("%s: %v: %v", s.name, sig, err)
 	}
 }
@@ -173,13 +174,13 @@ type replica struct {
 // explain returns the replicas of a key.
 func (s *server) explain(key string) []replica {
 	s.t.Helper()
-	list, ok := asMap(s.do("DEXPLAIN", key))["replicas"].([]any)
+	list, ok := launch.AsMap(s.do("DEXPLAIN", key))["replicas"].([]any)
 	if !ok {
 		s.t.Fatalf("DEXPLAIN %s names no replicas", key)
 	}
 	var out []replica
 	for _, item := range list {
-		m := asMap(item)
+		m := launch.AsMap(item)
 		out = append(out, replica{
 			name: fmt.Sprint(m["name"]), role: fmt.Sprint(m["role"]), state: fmt.Sprint(m["state"]),
 			digest: fmt.Sprint(m["digest"]), hints: fmt.Sprint(m["hints"]),
@@ -192,7 +193,7 @@ func (s *server) explain(key string) []replica {
 // hint of it.
 func (c *labCluster) wantConverged(keys []string) {
 	c.t.Helper()
-	n, _ := asMap(c.n(1).do("DCLUSTER", "STATUS"))["n"].(int64)
+	n, _ := launch.AsMap(c.n(1).do("DCLUSTER", "STATUS"))["n"].(int64)
 	for _, key := range keys {
 		var owners []string
 		for _, r := range c.n(1).explain(key) {

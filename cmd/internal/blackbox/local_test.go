@@ -64,7 +64,7 @@ func (l localCluster) node(t *testing.T, i int) *server {
 // pids returns the processes that were started by the parent.
 func (l localCluster) pids(t *testing.T) []int {
 	t.Helper()
-	pid := l.cmd.Process.Pid
+	pid := l.process.PID()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", pid, pid))
 	if err != nil {
 		t.Skipf("cannot list a process's children here: %v", err)
@@ -129,7 +129,7 @@ func TestLocal(t *testing.T) {
 		t.Errorf("GET on n1 = %v", got)
 	}
 
-	if err := l.cmd.Process.Signal(os.Interrupt); err != nil {
+	if err := l.process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
 	if code := l.wait(); code != 0 {
@@ -225,7 +225,7 @@ func TestStopSignals(t *testing.T) {
 		c := startCluster(t, 1)
 		c.n(1).do("SET", "k", "v")
 		for _, sig := range sig {
-			if err := c.n(1).cmd.Process.Signal(sig); err != nil {
+			if err := c.n(1).process.Signal(sig); err != nil {
 				t.Fatal(err)
 			}
 		}

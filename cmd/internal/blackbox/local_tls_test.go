@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 // welcomeLine returns the last printed command that matches a pattern, for the user ops.
@@ -32,7 +34,7 @@ func TestLocalWithTLSAndUsers(t *testing.T) {
 	paste := func(pattern, want string) {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", l.welcomeLine(pattern))
-		cmd.Env = withoutSettings(os.Environ())
+		cmd.Env = launch.Environ()
 		if out, _ := cmd.CombinedOutput(); !strings.Contains(string(out), want) {
 			t.Errorf("%s: got %s, want %s", cmd, out, want)
 		}

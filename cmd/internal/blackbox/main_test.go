@@ -13,8 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -25,14 +26,9 @@ var binary string
 var root string
 
 func TestMain(m *testing.M) {
-	redis.SetLogger(silent{})
+	logging.Disable() // go-redis would report the nodes that are down on purpose
 	os.Exit(runTests(m))
 }
-
-// silent drops what go-redis prints about nodes that are down on purpose.
-type silent struct{}
-
-func (silent) Printf(context.Context, string, ...any) {}
 
 func runTests(m *testing.M) int {
 	dir, err := os.MkdirTemp("", "blackbox-")
@@ -54,17 +50,7 @@ func build(dir string) error {
 	}
 	root = filepath.Dir(strings.TrimSpace(string(mod)))
 	binary = filepath.Join(dir, "node-under-test")
-	// With the profile, every package would be compiled a second time.
-	args := []string{"build", "-pgo=off", "-o", binary, "-ldflags", "-w -X main.version=v0.0.0-blackbox"}
-	if raceEnabled {
-		args = append(args, "-race")
-	}
-	cmd := exec.Command("go", append(args, "./cmd/dynaring")...)
-	cmd.Dir = root
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("go build: %w\n%s", err, out)
-	}
-	return nil
+	return launch.Build(root, binary, "v0.0.0-blackbox", fmt.Sprint("-race=", raceEnabled))
 }
 
 // redisTools are the programs that come with Redis. What they print differs between versions.
@@ -105,10 +91,8 @@ func needHiredis(t *testing.T) string {
 const (
 	// waitTimeout bounds every wait for something that must happen.
 	waitTimeout = raceSlows * 60 * time.Second
-	// pollEvery is the pause between the first checks of a wait. Later pauses are a tenth of
-	// the time waited so far, up to pollMost: each check costs time that other tests need.
-	pollEvery = 20 * time.Millisecond
-	pollMost  = 300 * time.Millisecond
+	// pollEvery and pollMost are the shortest and the longest pause between the checks of a wait.
+	pollEvery, pollMost = 20 * time.Millisecond, 300 * time.Millisecond
 )
 
 // awaitProgress waits until a client has counted n more operations, so that a fault meets the same
@@ -127,16 +111,8 @@ func awaitProgress(t *testing.T, done *atomic.Int64, n int64) {
 // eventually waits until check returns nil.
 func eventually(t *testing.T, what string, check func() error) {
 	t.Helper()
-	begun := time.Now()
-	for {
-		err := check()
-		if err == nil {
-			return
-		}
-		waited := time.Since(begun)
-		if waited > waitTimeout {
-			t.Fatalf("%s: not after %v: %v", what, waitTimeout, err)
-		}
-		time.Sleep(min(max(pollEvery, waited/10), pollMost))
+	poll := launch.Poll{Limit: waitTimeout, MinPause: pollEvery, MaxPause: pollMost}
+	if err := poll.Until(context.Background(), check); err != nil {
+		t.Fatalf("%s: %v", what, err)
 	}
 }

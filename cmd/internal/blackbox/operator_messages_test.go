@@ -61,8 +61,8 @@ func TestDataDirectoryGone(t *testing.T) {
 		t.Errorf("with one node that can store, SET answers %v", reply)
 	}
 	c.n(2).start()
-	if err := n3.cmd.Process.Signal(syscall.SIGTERM); err != nil || n3.wait() != 4 {
-		t.Errorf("after SIGTERM: %v, %v", n3.cmd.ProcessState, err)
+	if err := n3.process.Signal(syscall.SIGTERM); err != nil || n3.wait() != 4 {
+		t.Errorf("after SIGTERM: %v, %v", n3.process.State(), err)
 	}
 	wantLastLogLine(t, n3, why, n3.dataDir(), "--join")
 
@@ -103,7 +103,7 @@ func TestFrozenNodeMessages(t *testing.T) {
 		return nil
 	})
 	before := len(n3.log())
-	if err := n3.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+	if err := n3.process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	done.Store(true)
@@ -112,7 +112,7 @@ func TestFrozenNodeMessages(t *testing.T) {
 		t.Errorf("status at the frozen node: %v", o)
 	}
 	n1.wantStatus(3, "To do: n3 does not answer, and may still be running") // by now its connections have timed out
-	if err := n3.cmd.Process.Signal(syscall.SIGCONT); err != nil {
+	if err := n3.process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
 	n3.wantLogged("this node was paused")

@@ -7,19 +7,21 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 // peek returns the reply of DPEEK.
 func (s *server) peek(key string, args ...any) map[string]any {
 	s.t.Helper()
-	return asMap(s.do(append([]any{"DPEEK", key}, args...)...))
+	return launch.AsMap(s.do(append([]any{"DPEEK", key}, args...)...))
 }
 
 // peekedRecords returns the maps in a list of a DPEEK reply.
 func peekedRecords(list any) (all []map[string]any) {
 	items, _ := list.([]any)
 	for _, item := range items {
-		all = append(all, asMap(item))
+		all = append(all, launch.AsMap(item))
 	}
 	return all
 }
@@ -31,7 +33,7 @@ func (s *server) peekPages(key string, args ...any) (parts []string) {
 	for cursor := ""; ; {
 		var page map[string]any
 		eventually(s.t, "a page of "+key+" is read", func() error {
-			if page = asMap(s.peek(key, append(args, "CURSOR", cursor)...)["page"]); len(page) == 0 {
+			if page = launch.AsMap(s.peek(key, append(args, "CURSOR", cursor)...)["page"]); len(page) == 0 {
 				return fmt.Errorf("no page at the cursor %q", cursor)
 			}
 			return nil
@@ -118,7 +120,7 @@ func TestPeekPagesThroughValues(t *testing.T) {
 		t.Errorf("the long values of a hash are not cut: %d elements", len(got))
 	}
 	for _, key := range []string{"text", "zset3", "zset450", "list450", "hash450"} {
-		if got := asMap(n1.peek(key, "CURSOR", "999999._w")["page"]); got["next"] != "" || len(peekedRecords(got["elements"])) > 0 {
+		if got := launch.AsMap(n1.peek(key, "CURSOR", "999999._w")["page"]); got["next"] != "" || len(peekedRecords(got["elements"])) > 0 {
 			t.Errorf("%s has a page beyond its end: %v", key, got)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -98,12 +99,8 @@ func buildRelease(commit string) (string, error) {
 	}
 	// Each process writes to a name of its own, so that several may build at once; the last stays.
 	fresh := fmt.Sprintf("%s.%d", kept, os.Getpid())
-	// The flags are those of all other builds, so that packages which both releases use are
-	// compiled already.
-	cmd := exec.Command("go", "build", "-pgo=off", "-ldflags", "-w -X main.version=previous", "-o", fresh, "./cmd/dynaring")
-	cmd.Dir = source
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build an earlier release: %w\n%s", err, out)
+	if err := launch.Build(source, fresh, "previous"); err != nil {
+		return "", err
 	}
 	return kept, os.Rename(fresh, kept)
 }

@@ -18,12 +18,12 @@ import (
 func (s *server) hangUp(text string) {
 	s.t.Helper()
 	before := strings.Count(s.log(), text)
-	if err := s.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+	if err := s.process.Signal(syscall.SIGHUP); err != nil {
 		s.t.Fatal(err)
 	}
 	eventually(s.t, "the log says "+text, func() error {
 		if !s.alive() {
-			s.t.Fatalf("SIGHUP has ended the node: %v", s.cmd.ProcessState)
+			s.t.Fatalf("SIGHUP has ended the node: %v", s.process.State())
 		}
 		if strings.Count(s.log(), text) == before {
 			return errors.New("it does not")
@@ -66,7 +66,7 @@ func TestHangUp(t *testing.T) {
 	want("loglevel", "debug")
 
 	write("log-level = \"error\"\nredis-config = [\"slowlog-max-len 7\"]\n")
-	_ = s.cmd.Process.Signal(syscall.SIGHUP) // what the log says of it is not an error, and so left out
+	_ = s.process.Signal(syscall.SIGHUP) // what the log says of it is not an error, and so left out
 	eventually(t, "a new line of the file counts", func() error {
 		if got := fmt.Sprint(s.do("CONFIG", "GET", "slowlog-max-len")); got != "map[slowlog-max-len:7]" {
 			return errors.New(got)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -157,7 +158,7 @@ func TestPublishSubscribe(t *testing.T) {
 	go func() {
 		defer close(killed)
 		time.Sleep(20 * time.Millisecond)
-		_ = c.n(3).cmd.Process.Kill()
+		_ = c.n(3).process.Signal(syscall.SIGKILL)
 	}()
 	longest := publish(t, c.nodes[:2], messages, 4*messages, 4)
 	<-killed

@@ -9,10 +9,9 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
-)
 
-// The offsets of a loopback node's Sentinel port and default replica port.
-const sentinelOffset, replicaOffset = 11000, 12000
+	"github.com/dynaring/dynaring/cmd/internal/launch"
+)
 
 // TestRoleDependsOnThePort: a node is a replica at the port that Sentinels list, and a master at
 // the others, whatever a client has asked before. A node whose replica port is taken says so, serves,
@@ -20,7 +19,7 @@ const sentinelOffset, replicaOffset = 11000, 12000
 func TestRoleDependsOnThePort(t *testing.T) {
 	t.Parallel()
 	c := newSentinelCluster(t)
-	taken, err := net.Listen("tcp", loopback(c.n(3).port+replicaOffset))
+	taken, err := net.Listen("tcp", launch.Loopback(c.n(3).port+launch.ReplicaOffset))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +31,7 @@ func TestRoleDependsOnThePort(t *testing.T) {
 			t.Errorf("ROLE, INFO and HELLO at %s say %q, want %q", addr, got, want)
 		}
 	}
-	wantRoles(loopback(c.n(1).port+replicaOffset), "slave slave replica")
+	wantRoles(launch.Loopback(c.n(1).port+launch.ReplicaOffset), "slave slave replica")
 	for _, s := range c.nodes {
 		eventually(t, s.name+" lists replicas", func() error { return s.listsReplicas(taken.Addr().String()) })
 	}
@@ -43,7 +42,7 @@ func TestRoleDependsOnThePort(t *testing.T) {
 
 	c.n(3).do("SET", "key", "value")
 	reader := redis.NewFailoverClient(&redis.FailoverOptions{
-		MasterName: "mymaster", SentinelAddrs: []string{loopback(c.n(3).port + sentinelOffset)}, ReplicaOnly: true,
+		MasterName: "mymaster", SentinelAddrs: []string{launch.Loopback(c.n(3).port + launch.SentinelOffset)}, ReplicaOnly: true,
 	})
 	defer reader.Close()
 	if got, err := reader.Get(t.Context(), "key").Result(); got != "value" {
@@ -91,7 +90,7 @@ func TestReplicasDuringAnUpgrade(t *testing.T) {
 func newSentinelCluster(t *testing.T) *cluster {
 	c := newCluster(t, 3)
 	for _, s := range c.nodes {
-		s.args = append(s.args, "--sentinel-addr", loopback(s.port+sentinelOffset))
+		s.args = append(s.args, "--sentinel-addr", launch.Loopback(s.port+launch.SentinelOffset))
 	}
 	return c
 }
@@ -101,7 +100,7 @@ var errNoReplicas = errors.New("no replica is listed")
 // listsReplicas returns nil if the node's Sentinel lists replicas, and all call themselves so.
 // The test fails if it lists the forbidden address.
 func (s *server) listsReplicas(forbidden string) error {
-	sentinel := redis.NewSentinelClient(&redis.Options{Addr: loopback(s.port + sentinelOffset)})
+	sentinel := redis.NewSentinelClient(&redis.Options{Addr: launch.Loopback(s.port + launch.SentinelOffset)})
 	defer sentinel.Close()
 	replicas, err := sentinel.Replicas(s.t.Context(), "mymaster").Result()
 	if len(replicas) == 0 {
@@ -128,5 +127,5 @@ func rolesAt(t *testing.T, addr string) string {
 		return err.Error()
 	}
 	return fmt.Sprintf("%v %v %v", role[0], client.InfoMap(t.Context(), "replication").Item("Replication", "role"),
-		asMap(client.Do(t.Context(), "HELLO").Val())["role"])
+		launch.AsMap(client.Do(t.Context(), "HELLO").Val())["role"])
 }

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 // keyContents describes every key of databases 0 to 3, read with ordinary commands.
@@ -272,7 +274,7 @@ type pipedRestore struct {
 func startPipedRestore(t *testing.T, s *server) *pipedRestore {
 	t.Helper()
 	p := &pipedRestore{Cmd: exec.CommandContext(t.Context(), binary, "restore", "-", "-a", s.addr())}
-	p.Env, p.Stderr = withoutSettings(os.Environ()), &p.stderr
+	p.Env, p.Stderr = launch.Environ(), &p.stderr
 	var err error
 	if p.input, err = p.StdinPipe(); err == nil {
 		err = p.Start()

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 const (
@@ -84,7 +86,7 @@ func (s *server) saveMoment() {
 	s.t.Helper()
 	eventually(s.t, "a backup is one moment", func() error {
 		s.saveAndWait()
-		if line := fmt.Sprint(asMap(s.do("DCLUSTER", "STATUS"))["backup"]); !strings.HasSuffix(line, ".auto.rdb") {
+		if line := fmt.Sprint(launch.AsMap(s.do("DCLUSTER", "STATUS"))["backup"]); !strings.HasSuffix(line, ".auto.rdb") {
 			return errors.New(line)
 		}
 		return nil
@@ -177,7 +179,7 @@ func TestBGSAVEsAfterAFlush(t *testing.T) {
 	c.found()
 	s := c.n(2) // which has its BGSAVEs made by n1
 	s.awaitSaveInfo("rdb_saves", "1")
-	nightly, next := ownBackups(folder)[0], asMap(s.do("DCLUSTER", "BACKUPS"))["next"]
+	nightly, next := ownBackups(folder)[0], launch.AsMap(s.do("DCLUSTER", "BACKUPS"))["next"]
 	s.do("MSET", "a", "1", "b", "2")
 	s.saveAndWait()
 	full := ownBackups(folder)[1]
@@ -191,7 +193,7 @@ func TestBGSAVEsAfterAFlush(t *testing.T) {
 	}
 	s.do("DCLUSTER", "ACCEPTBACKUP")
 	c.n(1).awaitStatusText(0, `^All is well`)
-	if got := asMap(c.n(1).do("DCLUSTER", "BACKUPS"))["next"]; got != next {
+	if got := launch.AsMap(c.n(1).do("DCLUSTER", "BACKUPS"))["next"]; got != next {
 		t.Errorf("the next scheduled backup has moved from %v to %v", next, got)
 	}
 }
@@ -231,7 +233,7 @@ func TestDumpFileOfAReplacedRedis(t *testing.T) {
 	}
 	s.start()
 	s.awaitStatusText(0, `^All is well`)
-	if got := asMap(s.do("CONFIG", "GET", "dir", "dbfilename")); got["dir"] != dir || got["dbfilename"] != "my.rdb" {
+	if got := launch.AsMap(s.do("CONFIG", "GET", "dir", "dbfilename")); got["dir"] != dir || got["dbfilename"] != "my.rdb" {
 		t.Errorf("CONFIG GET: %v", got)
 	}
 	s.do("BGSAVE")

@@ -47,7 +47,7 @@ func (s *server) reload(says string) {
 		if strings.Count(s.log(), says) == before {
 			if time.Since(asked) > 5*time.Second { // retry: the node may not have known its peers' state yet
 				asked = time.Now()
-				if err := s.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+				if err := s.process.Signal(syscall.SIGHUP); err != nil {
 					s.t.Fatal(err)
 				}
 			}

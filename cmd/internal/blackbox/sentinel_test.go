@@ -7,7 +7,6 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -251,8 +250,6 @@ func (c *labCluster) waitForSentinels(ready int) {
 		})
 	}
 }
-
-func (s *server) addrAt(port int) string { return net.JoinHostPort(s.host, strconv.Itoa(port)) }
 
 // waitUntilNamed waits until a Sentinel names a wanted node to the lab's clients, and returns it.
 func (c *labCluster) waitUntilNamed(sentinel *server, wanted func(*server) bool) (named *server) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
@@ -36,14 +37,26 @@ type server struct {
 	on   *netlab.Host // where it runs; nil: on this machine
 	from *netlab.Host // where its clients are; nil: on this machine
 
-	cmd    *exec.Cmd
-	exited chan struct{} // closed when the process has ended
-	client *redis.Client
+	process *launch.Process // of its last start
+	client  *redis.Client
 }
 
 // loopbackTimeout is the --timeout of nodes on loopback, which share the machine with other tests.
 // The default is 500 ms. A longer timeout would delay their start.
 const loopbackTimeout = "2s"
+
+// freePorts waits for the test scheduler, reserves n consecutive node ports until the test
+// ends, and returns the first.
+func freePorts(t *testing.T, n int) int {
+	t.Helper()
+	schedule(t, many)
+	first, release, err := launch.ReservePorts(n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(release)
+	return first
+}
 
 // newServer describes a node on a port; start runs it.
 func newServer(t *testing.T, name string, port int, args ...string) *server {
@@ -62,97 +75,54 @@ func (s *server) describe(args []string) {
 	s.t.Cleanup(s.cleanup)
 }
 
-func (s *server) addr() string        { return net.JoinHostPort(s.host, strconv.Itoa(s.port)) }
-func (s *server) clusterAddr() string { return net.JoinHostPort(s.host, strconv.Itoa(s.port+3000)) }
-func (s *server) gossipAddr() string  { return net.JoinHostPort(s.host, strconv.Itoa(s.port+1000)) }
+func (s *server) addrAt(port int) string { return net.JoinHostPort(s.host, strconv.Itoa(port)) }
+
+func (s *server) addr() string        { return s.addrAt(s.port) }
+func (s *server) clusterAddr() string { return s.addrAt(s.port + launch.ClusterOffset) }
+func (s *server) gossipAddr() string  { return s.addrAt(s.port + launch.GossipOffset) }
 func (s *server) dataDir() string     { return filepath.Join(s.dir, "data") }
 func (s *server) logPath() string     { return filepath.Join(s.dir, "log") }
 
 // start runs the process. It does not wait for it to serve.
 func (s *server) start() {
 	s.t.Helper()
-	log, err := os.OpenFile(s.logPath(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	process, err := launch.Command{
+		Program: s.program, Args: s.args, Env: append([]string{"GORACE=halt_on_error=1"}, s.env...),
+		Dir: s.dir, LogFile: s.logPath(), Host: s.on,
+	}.Start()
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	defer log.Close()
-	cmd := exec.Command(s.program, s.args...)
-	cmd.Dir = s.dir
-	cmd.Env = append(append(withoutSettings(os.Environ()), "GORACE=halt_on_error=1"), s.env...)
-	cmd.Stdout, cmd.Stderr = log, log
-	started, exited := make(chan error, 1), make(chan struct{})
-	go func() {
-		_ = s.run(cmd, func(err error) { started <- err }) // its outcome is in cmd.ProcessState
-		close(exited)
-	}()
-	if err := <-started; err != nil {
-		s.t.Fatal(err)
-	}
-	s.cmd, s.exited = cmd, exited
-}
-
-// run runs the command to its end. It calls started with the error of the start, or nil.
-func (s *server) run(cmd *exec.Cmd, started func(error)) error {
-	if s.on != nil {
-		return s.on.Run(cmd, started)
-	}
-	err := cmd.Start()
-	started(err)
-	if err != nil {
-		return err
-	}
-	return cmd.Wait()
-}
-
-// withoutSettings returns an environment without the variables that would configure a node.
-func withoutSettings(env []string) []string {
-	var out []string
-	for _, line := range env {
-		if !strings.HasPrefix(line, "DYNARING_") {
-			out = append(out, line)
-		}
-	}
-	return out
+	s.process = process
 }
 
 // wait waits for the process's end and returns its exit code, -1 after a kill.
 func (s *server) wait() int {
 	s.t.Helper()
-	select {
-	case <-s.exited:
-		return s.cmd.ProcessState.ExitCode()
-	case <-time.After(waitTimeout):
+	if !s.process.Wait(waitTimeout) {
 		s.t.Fatalf("%s has not ended after %v", s.name, waitTimeout)
-		return 0
 	}
+	return s.process.State().ExitCode()
 }
 
 // kill sends SIGKILL, and waits for the process to end.
 func (s *server) kill() {
 	s.t.Helper()
-	_ = s.cmd.Process.Kill()
+	_ = s.process.Signal(syscall.SIGKILL)
 	s.wait()
 }
 
 // terminate asks for a clean stop, and fails the test if the stop is not clean.
 func (s *server) terminate() {
 	s.t.Helper()
-	if err := s.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		s.t.Fatalf("%s: %v", s.name, err)
-	}
+	s.signal(syscall.SIGTERM)
 	if code := s.wait(); code != 0 {
-		s.t.Fatalf("%s: %v after SIGTERM, want exit status 0", s.name, s.cmd.ProcessState)
+		s.t.Fatalf("%s: %v after SIGTERM, want exit status 0", s.name, s.process.State())
 	}
 }
 
-func (s *server) alive() bool {
-	select {
-	case <-s.exited:
-		return false
-	default:
-		return true
-	}
-}
+// alive reports whether the process has not ended. The nodes of dynaring local have none of their own.
+func (s *server) alive() bool { return s.process == nil || s.process.State() == nil }
 
 // rdb returns a client of the node's plain view.
 func (s *server) rdb() *redis.Client {
@@ -215,16 +185,11 @@ func (s *server) cleanup() {
 			s.t.Errorf("%s: its log holds %q", s.name, bad)
 		}
 	}
-	if s.cmd != nil {
-		if s.t.Failed() && s.alive() {
-			_ = s.cmd.Process.Signal(syscall.SIGQUIT)
-			select {
-			case <-s.exited:
-			case <-time.After(dumpTime):
-			}
+	if s.process != nil {
+		if s.t.Failed() {
+			s.process.End(syscall.SIGQUIT, dumpTime)
 		}
-		_ = s.cmd.Process.Kill()
-		<-s.exited
+		s.process.Kill()
 	}
 	if !s.t.Failed() {
 		return
@@ -252,7 +217,7 @@ func dynaring(t *testing.T, args ...string) outcome {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, args...)
 	cmd.Dir = t.TempDir()
-	cmd.Env = withoutSettings(os.Environ())
+	cmd.Env = launch.Environ()
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err := cmd.Run()

@@ -74,7 +74,7 @@ func TestService(t *testing.T) {
 	boss.want("READY=1")
 	s.do("SET", "k", "v")
 
-	reload := strings.ReplaceAll(unit(t, "ExecReload"), "$MAINPID", fmt.Sprint(s.cmd.Process.Pid))
+	reload := strings.ReplaceAll(unit(t, "ExecReload"), "$MAINPID", fmt.Sprint(s.process.PID()))
 	if out, err := exec.Command("/bin/sh", "-c", reload).CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", reload, err, out)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
@@ -135,11 +136,11 @@ func (s *server) waitForSite(name, state string) {
 	s.t.Helper()
 	eventually(s.t, fmt.Sprintf("%s sees site %s as %q", s.name, name, state), func() error {
 		reply, err := s.try("DCLUSTER", "STATUS")
-		sites, _ := asMap(reply)["sites"].([]any)
+		sites, _ := launch.AsMap(reply)["sites"].([]any)
 		got := ""
 		for _, site := range sites {
-			if asMap(site)["name"] == name {
-				got = fmt.Sprint(asMap(site)["state"])
+			if launch.AsMap(site)["name"] == name {
+				got = fmt.Sprint(launch.AsMap(site)["state"])
 			}
 		}
 		if err != nil || got != state {

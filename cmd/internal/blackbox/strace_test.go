@@ -3,12 +3,12 @@ package blackbox
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
-	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 // The faults that strace injects into a node's sync system calls.
@@ -22,10 +22,8 @@ const (
 
 // trace is an strace process attached to a node.
 type trace struct {
-	s      *server
-	cmd    *exec.Cmd
-	out    string // what strace itself says
-	exited chan struct{}
+	s       *server
+	process *launch.Process
 }
 
 // inject injects a fault into a node's syncs until the trace ends.
@@ -38,21 +36,12 @@ func (s *server) inject(what string) *trace {
 func (s *server) trace(args ...string) *trace {
 	s.t.Helper()
 	path := needClient(s.t, "strace", "-V")
-	r := &trace{s: s, out: filepath.Join(s.dir, "strace"), exited: make(chan struct{})}
-	out, err := os.OpenFile(r.out, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	args = append([]string{"-f", "-qq", "-o", os.DevNull, "-p", fmt.Sprint(s.process.PID())}, args...)
+	process, err := launch.Command{Program: path, Args: args, LogFile: filepath.Join(s.t.TempDir(), "strace")}.Start()
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	defer out.Close()
-	r.cmd = exec.Command(path, append([]string{"-f", "-qq", "-o", os.DevNull, "-p", fmt.Sprint(s.cmd.Process.Pid)}, args...)...)
-	r.cmd.Stderr = out
-	if err := r.cmd.Start(); err != nil {
-		s.t.Fatal(err)
-	}
-	go func() {
-		_ = r.cmd.Wait()
-		close(r.exited)
-	}()
+	r := &trace{s, process}
 	s.t.Cleanup(r.end)
 	r.waitAttached()
 	return r
@@ -63,9 +52,8 @@ func (r *trace) waitAttached() {
 	t := r.s.t
 	t.Helper()
 	eventually(t, "strace holds "+r.s.name, func() error {
-		select {
-		case <-r.exited:
-			said, _ := os.ReadFile(r.out)
+		if r.process.State() != nil {
+			said := r.process.LogTail(shownLog)
 			if strings.Contains(string(said), "ot permitted") {
 				t.Skipf("a process may not be traced here, so no sync can be made slow or fail: %s", said)
 			}
@@ -73,9 +61,8 @@ func (r *trace) waitAttached() {
 				t.Fatalf("strace ended: %s", said)
 			}
 			return nil // a failing sync has ended the node already
-		default:
 		}
-		return untraced(r.s.cmd.Process.Pid)
+		return untraced(r.s.process.PID())
 	})
 }
 
@@ -94,12 +81,7 @@ func untraced(pid int) error {
 
 // end ends the trace. The node goes on as if nothing had happened.
 func (r *trace) end() {
-	_ = r.cmd.Process.Signal(syscall.SIGTERM)
-	select {
-	case <-r.exited:
-	case <-time.After(waitTimeout):
-		_ = r.cmd.Process.Kill()
-		<-r.exited
+	if !r.process.End(syscall.SIGTERM, waitTimeout) {
 		r.s.t.Errorf("strace does not let go of %s", r.s.name)
 	}
 }

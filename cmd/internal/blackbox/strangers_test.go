@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -133,7 +134,7 @@ func TestStrangersOnOtherPorts(t *testing.T) {
 	longHello := "\x16\x03\x01\x40\x00\x01\x00\xff\xff" + strings.Repeat("x", 16380) + "\x16\x03\x01\x40\x00" + strings.Repeat("x", 16000)
 
 	secure := s.options()
-	secure.Addr, secure.TLSConfig = loopback(s.port+1), config
+	secure.Addr, secure.TLSConfig = launch.Loopback(s.port+1), config
 	ping := func(addr string, config *tls.Config) func() error {
 		return func() error {
 			c := redis.NewClient(&redis.Options{
@@ -151,7 +152,7 @@ func TestStrangersOnOtherPorts(t *testing.T) {
 		}
 		return err
 	}
-	sentinel, tlsSentinel := loopback(s.port+2), loopback(s.port+3)
+	sentinel, tlsSentinel := launch.Loopback(s.port+2), launch.Loopback(s.port+3)
 	for _, c := range []struct {
 		name, addr string
 		n          int

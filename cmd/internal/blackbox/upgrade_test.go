@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 // upgrade is a cluster that began on an earlier release, under a load.
@@ -310,7 +312,7 @@ func (u *upgrade) unchanged() {
 // commonVersion returns the highest version that all nodes speak, as the first node reports it.
 func (u *upgrade) commonVersion() int64 {
 	u.t.Helper()
-	return asMap(u.n(1).do("DCLUSTER", "STATUS"))["protocol"].(int64)
+	return launch.AsMap(u.n(1).do("DCLUSTER", "STATUS"))["protocol"].(int64)
 }
 
 // wantHints waits until some node keeps hints for a node that is away.

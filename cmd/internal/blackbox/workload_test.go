@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 // surveyed is the reply of DCLUSTER TRAFFIC, HOTKEYS, BIGKEYS or SLOWLOG.
@@ -20,7 +22,7 @@ func (s surveyed) fields(list string, names ...string) (entries []string) {
 	for _, entry := range all {
 		var values []string
 		for _, name := range names {
-			values = append(values, fmt.Sprint(asMap(entry)[name]))
+			values = append(values, fmt.Sprint(launch.AsMap(entry)[name]))
 		}
 		entries = append(entries, strings.Join(values, " "))
 	}
@@ -32,7 +34,7 @@ func awaitEntries(t *testing.T, client *redis.Client, subcommand, list, fields s
 	t.Helper()
 	eventually(t, subcommand, func() error {
 		reply, err := client.Do(t.Context(), "DCLUSTER", subcommand).Result()
-		if got := surveyed(asMap(reply)).fields(list, strings.Fields(fields)...); err == nil && !slices.Equal(got, want) {
+		if got := surveyed(launch.AsMap(reply)).fields(list, strings.Fields(fields)...); err == nil && !slices.Equal(got, want) {
 			return fmt.Errorf("%.80q, want %.80q", got, want)
 		}
 		return err
@@ -114,7 +116,7 @@ func TestHotKeysAndSlowCommands(t *testing.T) {
 	n1.do("SET", "hottest", "x")
 	for client, want := range map[*redis.Client][]string{n3.rdb(): {"hottest", "app:hot"}, app: {"app:hot"}} {
 		awaitHot("hot keys", func() error {
-			reply := surveyed(asMap(client.Do(t.Context(), "DCLUSTER", "HOTKEYS").Val()))
+			reply := surveyed(launch.AsMap(client.Do(t.Context(), "DCLUSTER", "HOTKEYS").Val()))
 			if !slices.Equal(reply.fields("keys", "key"), want) || !slices.Contains(reply.fields("keys", "key", "reads"), "app:hot 0") {
 				return fmt.Errorf("%v, want %v", reply, want)
 			}
@@ -177,7 +179,7 @@ func TestLatencyAndLag(t *testing.T) {
 	c.n(3).freeze()
 	eventually(t, "n3 lags", func() error {
 		_, err := n1.try("SET", "k", "w")
-		unanswered := fmt.Sprint(asMap(n1.do("DCLUSTER", "TRAFFIC"))["unanswered"])
+		unanswered := fmt.Sprint(launch.AsMap(n1.do("DCLUSTER", "TRAFFIC"))["unanswered"])
 		if got := n1.metrics().number(lag); got < 0.5 || unanswered != "[n3]" {
 			return fmt.Errorf("lag %v, unanswered %s, SET: %v", got, unanswered, err)
 		}

@@ -111,7 +111,7 @@ func (h *Host) DialContext(ctx context.Context, network, addr string) (conn net.
 // Run runs a command on the host, and waits until it ends. The command ends at the latest
 // when this process does. Run calls started once, with the error of the start or nil.
 func (h *Host) Run(cmd *exec.Cmd, started func(error)) error {
-	dieWithParent(cmd)
+	DieWithParent(cmd)
 	return h.Do(func() error {
 		err := cmd.Start()
 		started(err)

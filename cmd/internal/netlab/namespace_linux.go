@@ -187,8 +187,8 @@ func configure(addr netip.Addr, bits int) error {
 	return nil
 }
 
-// dieWithParent ends the command when the thread that started it does.
-func dieWithParent(cmd *exec.Cmd) {
+// DieWithParent has the kernel kill a command, even a frozen one, when the thread that started it ends.
+func DieWithParent(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 }
 

@@ -20,5 +20,7 @@ func newNamespace(netip.Addr, int) (namespace, *os.File, error) { return namespa
 
 func (namespace) close() error          { return nil }
 func (namespace) do(func() error) error { return errNotLinux }
-func dieWithParent(*exec.Cmd)           {}
 func mountTmpfs(string, int64) error    { return errNotLinux }
+
+// DieWithParent has no effect: only Linux can kill a command when its parent ends.
+func DieWithParent(*exec.Cmd) {}
