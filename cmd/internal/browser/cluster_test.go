@@ -2,49 +2,23 @@ package browser
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"net"
-	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
-
-// Ports are counted up from a random one, above those of the black-box tests and below the kernel's
-// ephemeral range, so that a node can be started again on its own.
-var (
-	firstPort = 27000 + rand.IntN(5000)
-	usedPorts atomic.Int32
-)
-
-// freeAddress returns an address on which nothing listens, and that no other test gets.
-func freeAddress(t *testing.T) (addr string) {
-	eventually(t, "a port is free", func() error {
-		addr = fmt.Sprintf("127.0.0.1:%d", firstPort+int(usedPorts.Add(1)))
-		ln, err := net.Listen("tcp", addr)
-		if err != nil {
-			return err
-		}
-		return ln.Close()
-	})
-	return addr
-}
 
 // node is a dynaring process.
 type node struct {
 	t       *testing.T
 	name    string
 	console string // its URL, with the last slash
-	dir     string
-	args    []string
-	cmd     *exec.Cmd // nil: it is not running
+	command launch.Command
+	process *launch.Process // of its last start
 	client  *redis.Client
 }
 
@@ -54,24 +28,27 @@ func startCluster(t *testing.T, size int, password string, args ...string) []*no
 	if chromium == "" {
 		testenv.Need(t, "chromium") // ends the test
 	}
+	first, release, err := launch.ReservePorts(size)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(release)
 	var names, seeds []string
 	for i := range size {
-		names, seeds = append(names, fmt.Sprint("n", i+1)), append(seeds, freeAddress(t))
+		names, seeds = append(names, fmt.Sprint("n", i+1)), append(seeds, launch.Loopback(first+i+launch.GossipOffset))
+	}
+	if size > 1 {
+		args = append(args, "--join", strings.Join(seeds, ","), "--first-nodes", strings.Join(names, ","))
 	}
 	var nodes []*node
 	for i, name := range names {
-		addr, httpAddr := freeAddress(t), freeAddress(t)
-		n := &node{t: t, name: name, console: "http://" + httpAddr + "/", dir: t.TempDir()}
-		n.args = append([]string{
-			"serve", "--name", name, "--data-dir", filepath.Join(n.dir, "data"), "--timeout", "2s", "--requirepass", password,
-			"--addr", addr, "--http-addr", httpAddr, "--gossip-addr", seeds[i], "--peer-addr", freeAddress(t), "--cluster-addr", freeAddress(t),
-		}, args...)
-		if size > 1 {
-			n.args = append(n.args, "--join", strings.Join(seeds, ","), "--first-nodes", strings.Join(names, ","))
-		}
+		addr, dir := launch.Loopback(first+i), t.TempDir()
+		n := &node{t: t, name: name, console: "http://" + launch.Loopback(first+i+launch.HTTPOffset) + "/"}
+		own := []string{"serve", "--name", name, "--addr", addr, "--data-dir", filepath.Join(dir, "data"), "--timeout", "2s", "--requirepass", password}
+		n.command = launch.Command{Program: dynaring, Args: append(own, args...), LogFile: filepath.Join(dir, "log")}
 		n.client = redis.NewClient(&redis.Options{Addr: addr, Password: password, Protocol: 2, MaxRetries: -1, ReadTimeout: waitLimit})
-		t.Cleanup(n.cleanUp)
 		n.start()
+		t.Cleanup(n.cleanUp)
 		nodes = append(nodes, n)
 	}
 	for _, n := range nodes {
@@ -81,34 +58,20 @@ func startCluster(t *testing.T, size int, password string, args ...string) []*no
 }
 
 func (n *node) start() {
-	log, err := os.OpenFile(filepath.Join(n.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	process, err := n.command.Start()
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	defer log.Close()
-	cmd := exec.Command(dynaring, n.args...)
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "DYNARING_") })
-	cmd.Stdout, cmd.Stderr = log, log
-	if err := cmd.Start(); err != nil {
-		n.t.Fatal(err)
-	}
-	n.cmd = cmd
+	n.process = process
 }
 
-// kill sends SIGKILL, and waits for the process to end.
-func (n *node) kill() {
-	if n.cmd != nil {
-		_ = n.cmd.Process.Kill() // it may have ended already
-		_ = n.cmd.Wait()         // the error says that it was killed
-		n.cmd = nil
-	}
-}
+func (n *node) kill() { n.process.Kill() }
 
 func (n *node) cleanUp() {
 	n.client.Close()
 	n.kill()
-	if log, err := os.ReadFile(filepath.Join(n.dir, "log")); err == nil && n.t.Failed() {
-		n.t.Logf("the log of %s ends with:\n%s", n.name, log[max(0, len(log)-4000):])
+	if n.t.Failed() {
+		n.t.Logf("the log of %s ends with:\n%s", n.name, n.process.LogTail(4000))
 	}
 }
 

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -24,7 +24,7 @@ const (
 var dynaring, chromium string
 
 func TestMain(m *testing.M) {
-	redis.SetLogger(silent{})
+	logging.Disable() // go-redis would report the nodes that are down on purpose
 	if err := runTests(m); err != nil {
 		fmt.Fprintln(os.Stderr, "browser:", err)
 		os.Exit(1)
@@ -44,28 +44,19 @@ func runTests(m *testing.M) error {
 	defer os.RemoveAll(dir)
 	if chromium != "" {
 		dynaring = filepath.Join(dir, "node-under-test")
-		build := exec.Command("go", "-C", "../../..", "build", "-pgo=off", "-ldflags", "-w", "-o", dynaring, "./cmd/dynaring")
-		if out, err := build.CombinedOutput(); err != nil {
-			return fmt.Errorf("go build: %w\n%s", err, out)
+		if err := launch.Build("../../..", dynaring, ""); err != nil {
+			return err
 		}
 	}
 	m.Run()
 	return nil
 }
 
-// silent drops what go-redis prints about nodes that are down on purpose.
-type silent struct{}
-
-func (silent) Printf(context.Context, string, ...any) {}
-
 // eventually waits until check returns nil.
 func eventually(t *testing.T, what string, check func() error) {
 	t.Helper()
-	deadline := time.Now().Add(waitLimit)
-	for err := check(); err != nil; err = check() {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited %v until %s: %v", waitLimit, what, err)
-		}
-		time.Sleep(pollEvery)
+	poll := launch.Poll{Limit: waitLimit, MinPause: pollEvery, MaxPause: pollEvery}
+	if err := poll.Until(context.Background(), check); err != nil {
+		t.Fatalf("%s: %v", what, err)
 	}
 }

@@ -31,7 +31,7 @@ func TestEveryPage(t *testing.T) {
 
 	n.kill()
 	folder := t.TempDir()
-	n.args = append(n.args, "--backup-to", folder, "--backup-schedule", "6h")
+	n.command.Args = append(n.command.Args, "--backup-to", folder, "--backup-schedule", "6h")
 	n.start()
 	n.do("CONFIG", "SET", "slowlog-log-slower-than", 0)
 	n.do("SET", markup, markup+strings.Repeat("x", 100_000))
