@@ -1,5 +1,5 @@
 // Command bench measures dynaring, and compares it with Kvrocks and Redis on one machine.
-// It must see dynaring only through its ports, and import none of its packages but netlab.
+// It must see dynaring only through its ports, and import none of its packages but launch and netlab.
 //
 // It is a module of its own, so that the server does not depend on its libraries. Build it with
 // `make servers build benchtool` and run it from the root of the repository:
@@ -21,5 +21,5 @@
 //	system      starts dynaring, Kvrocks and Redis
 //	load        generates requests, and times them
 //	measure     options, medians and tables
-//	process     starts programs, and reads their processor time, memory and I/O
+//	process     groups of processes: their processor time, memory and I/O
 package main

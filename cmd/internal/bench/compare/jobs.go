@@ -10,8 +10,8 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
-	"github.com/dynaring/dynaring/cmd/internal/bench/process"
 	"github.com/dynaring/dynaring/cmd/internal/bench/system"
+	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
 // application is a program that adds jobs to a queue while it works them off. It takes an address, the
@@ -69,7 +69,7 @@ type jobLoader struct {
 func (l jobLoader) Measure(ctx context.Context, _ load.Load, _ time.Duration) (load.Result, error) {
 	program := exec.CommandContext(ctx, l.interpreter, l.program, l.addr, strconv.Itoa(l.jobs), l.queue)
 	program.Stderr = os.Stderr
-	process.DieWithParent(program)
+	netlab.DieWithParent(program)
 	out, err := program.Output()
 	var seconds float64
 	if err == nil {

@@ -202,7 +202,7 @@ func takeTurn(ctx context.Context, s *system.System, others process.Group, t tri
 	release := func() {}
 	switch {
 	case t.frozen:
-		release = s.Nodes[len(s.Nodes)-1].Freeze()
+		release = s.Nodes[len(s.Nodes)-1:].Freeze()
 	case t.disk:
 		release = s.KeepTablesOnDisk()
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/bench/process"
 	"github.com/dynaring/dynaring/cmd/internal/bench/sites"
 	"github.com/dynaring/dynaring/cmd/internal/bench/system"
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
@@ -49,7 +50,7 @@ type run struct {
 	began     time.Time
 	tenth     time.Duration
 	current   period
-	cpu       map[*process.Process]time.Duration // at the last sample
+	cpu       map[*launch.Process]time.Duration // at the last sample
 }
 
 // app is a workload with its client.
@@ -69,7 +70,7 @@ func Measure(ctx context.Context, o measure.Options, length time.Duration, rate 
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return err
 	}
-	r := &run{report: report{rate: rate}, tenth: length / tenths, cpu: make(map[*process.Process]time.Duration)}
+	r := &run{report: report{rate: rate}, tenth: length / tenths, cpu: make(map[*launch.Process]time.Duration)}
 	args := []string{"--durability", "always", "--cache", "128MiB"}
 	missing := netlab.Missing()
 	if missing == "" {

@@ -10,8 +10,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
-	"github.com/dynaring/dynaring/cmd/internal/bench/process"
 	"github.com/dynaring/dynaring/cmd/internal/bench/system"
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -21,7 +21,8 @@ const testItems = 20
 func startApp(t *testing.T, name string) *app {
 	dir, ctx := testenv.SocketDir(t), t.Context()
 	socket := filepath.Join(dir, "socket")
-	server, err := process.Start(filepath.Join(dir, "log"), testenv.Redis7.Need(t), "--port", "0", "--unixsocket", socket, "--dir", dir)
+	args := []string{"--port", "0", "--unixsocket", socket, "--dir", dir}
+	server, err := launch.Command{Program: testenv.Redis7.Need(t), Args: args, LogFile: filepath.Join(dir, "log")}.Start()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
-	"github.com/dynaring/dynaring/cmd/internal/bench/process"
 	"github.com/dynaring/dynaring/cmd/internal/bench/system"
+	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
 // The settings for filling an empty cluster.
@@ -87,7 +87,7 @@ func fillOnce(ctx context.Context, o measure.Options, c fillCase) (row []string,
 // burn keeps a core busy in a process of its own.
 func burn(ctx context.Context) {
 	hog := exec.CommandContext(ctx, "sh", "-c", "while :; do :; done")
-	process.DieWithParent(hog)
+	netlab.DieWithParent(hog)
 	_ = hog.Run()
 }
 

@@ -1,3 +1,3 @@
-// Package process starts and stops the servers that are measured, and asks Linux for their
-// processor time, memory and I/O. No server may outlive the benchmark, however that ends.
+// Package process treats the servers of a system, which package launch has started, as one group, and
+// asks Linux for their processor time, memory and I/O.
 package process

@@ -5,11 +5,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
-func startShell(t *testing.T, script string) *Process {
+func startShell(t *testing.T, script string) *launch.Process {
 	t.Helper()
-	p, err := Start(filepath.Join(t.TempDir(), "log"), "sh", "-c", script)
+	p, err := launch.Command{Program: "sh", Args: []string{"-c", script}, LogFile: filepath.Join(t.TempDir(), "log")}.Start()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,7 +22,7 @@ func startShell(t *testing.T, script string) *Process {
 func TestEndIsReportedWithTheLog(t *testing.T) {
 	t.Parallel()
 	p := startShell(t, "echo no such flag; exit 2")
-	<-p.ended
+	p.Wait(time.Minute)
 	if err := (Group{p}).CheckRunning(); err == nil || !strings.Contains(err.Error(), "no such flag") {
 		t.Error(err)
 	}
@@ -34,7 +36,7 @@ func TestFrozenProcessIsIdle(t *testing.T) {
 			t.Fatal("a busy process takes no processor time")
 		}
 	}
-	g[0].Freeze()
+	g.Freeze()
 	if err := g.WaitForIdle(t.Context(), 10*time.Millisecond, time.Minute); err != nil {
 		t.Error(err)
 	}

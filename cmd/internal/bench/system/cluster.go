@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
 	"github.com/dynaring/dynaring/cmd/internal/bench/process"
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
@@ -80,7 +81,7 @@ func (c *Cluster) Addr(i int) string {
 	if c.Host != nil {
 		return fmt.Sprintf("%s:%d", c.Host.Addr(), c.Port+i)
 	}
-	return localAddr(c.Port + i)
+	return launch.Loopback(c.Port + i)
 }
 
 // Seed returns an address at which the nodes of another site can join.

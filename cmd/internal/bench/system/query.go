@@ -2,7 +2,6 @@ package system
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 // initCluster founds the cluster unless it exists, and reports whether it exists afterwards.
@@ -23,7 +23,7 @@ func initCluster(ctx context.Context, addr string) bool {
 func SettledAt(ctx context.Context, addr string, members int) bool {
 	c := load.NodeClient(addr)
 	defer c.Close()
-	if len(memberStates(ctx, c)) != members {
+	if known, _ := launch.AsMap(statusOf(ctx, c))["members"].([]any); len(known) != members {
 		return false
 	}
 	reply, err := c.Do(ctx, "DCLUSTER", "SETTLED").Slice()
@@ -35,39 +35,18 @@ func SettledAt(ctx context.Context, addr string, members int) bool {
 func Owns(ctx context.Context, addr string, members int) bool {
 	c := load.NodeClient(addr)
 	defer c.Close()
-	all := memberStates(ctx, c)
-	return len(all) == members && !slices.ContainsFunc(all, func(m map[string]any) bool {
-		return m["state"] != "up" || m["coming"] != int64(0)
-	})
+	return launch.CheckMembers(statusOf(ctx, c), members) == nil
 }
 
 // SitesActive reports whether a node sees all sites up, and none of them catching up.
 func SitesActive(ctx context.Context, c redis.UniversalClient) bool {
-	flat, _ := c.Do(ctx, "DCLUSTER", "STATUS").Slice()
-	sites, _ := flatMap(flat)["sites"].([]any)
-	return len(sites) > 0 && !slices.ContainsFunc(sites, func(site any) bool {
-		fields, _ := site.([]any)
-		return flatMap(fields)["state"] != "active"
-	})
+	sites, _ := launch.AsMap(statusOf(ctx, c))["sites"].([]any)
+	return len(sites) > 0 && !slices.ContainsFunc(sites, func(site any) bool { return launch.AsMap(site)["state"] != "active" })
 }
 
-// memberStates returns what a node knows of the members; nothing if it does not answer.
-func memberStates(ctx context.Context, c redis.UniversalClient) (all []map[string]any) {
-	flat, _ := c.Do(ctx, "DCLUSTER", "STATUS").Slice()
-	list, _ := flatMap(flat)["members"].([]any)
-	for _, m := range list {
-		fields, _ := m.([]any)
-		all = append(all, flatMap(fields))
-	}
-	return all
-}
-
-func flatMap(flat []any) map[string]any {
-	m := make(map[string]any)
-	for i := 0; i+1 < len(flat); i += 2 {
-		m[fmt.Sprint(flat[i])] = flat[i+1]
-	}
-	return m
+// statusOf returns a node's reply to DCLUSTER STATUS; nil if it does not answer.
+func statusOf(ctx context.Context, c redis.UniversalClient) any {
+	return c.Do(ctx, "DCLUSTER", "STATUS").Val()
 }
 
 // InfoOf returns the numbers in a node's INFO.

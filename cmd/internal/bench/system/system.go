@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
 	"github.com/dynaring/dynaring/cmd/internal/bench/process"
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
@@ -69,7 +70,7 @@ func (spec Spec) Start(ctx context.Context, o measure.Options) (*System, error) 
 }
 
 // Addr returns the address of the node that plain clients use.
-func (s *System) Addr() string { return localAddr(s.options.Port) }
+func (s *System) Addr() string { return launch.Loopback(s.options.Port) }
 
 // WaitUntilReady returns when all nodes are connected and have the same data.
 func (s *System) WaitUntilReady(ctx context.Context) error {
@@ -85,9 +86,12 @@ func (s *System) DiskUsage(ctx context.Context) (all, tables int64, err error) {
 		return SpaceOf(dir), TablesOf(dir), err
 	}
 	all = SpaceOf(dir)
-	if err := s.Nodes[0].Restart(); err != nil {
+	s.Nodes[0].Stop()
+	restarted, err := s.Nodes[0].Command.Start()
+	if err != nil {
 		return 0, 0, err
 	}
+	s.Nodes[0] = restarted
 	if err := s.WaitUntilReady(ctx); err != nil {
 		return 0, 0, err
 	}
@@ -105,8 +109,8 @@ func (s *System) launchNode(o measure.Options, i int, program string, args ...st
 }
 
 // startNode starts the program of a system's ith node, which serves clients at o.Port+i.
-func startNode(host *netlab.Host, o measure.Options, i int, program string, args ...string) (*process.Process, error) {
-	l, err := net.Listen("tcp", localAddr(o.Port+i))
+func startNode(host *netlab.Host, o measure.Options, i int, program string, args ...string) (*launch.Process, error) {
+	l, err := net.Listen("tcp", launch.Loopback(o.Port+i))
 	if err != nil {
 		return nil, fmt.Errorf("%w: choose other ports with -port", err)
 	}
@@ -114,10 +118,8 @@ func startNode(host *netlab.Host, o measure.Options, i int, program string, args
 	if err := os.MkdirAll(dataDir(o, i), 0o700); err != nil {
 		return nil, err
 	}
-	return process.StartOn(host, cmp.Or(o.Log, dataDir(o, i)+".log"), program, args...)
+	return launch.Command{Program: program, Args: args, LogFile: cmp.Or(o.Log, dataDir(o, i)+".log"), Host: host}.Start()
 }
-
-func localAddr(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 
 func dataDir(o measure.Options, i int) string { return filepath.Join(o.Dir, strconv.Itoa(o.Port+i)) }
 

@@ -3,10 +3,11 @@ package system
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/bench/process"
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 const (
@@ -20,17 +21,12 @@ const (
 
 // WaitFor polls until done.
 func WaitFor(ctx context.Context, limit time.Duration, done func() bool) error {
-	late := fmt.Errorf("it was not ready within %v", limit)
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, late)
-	defer cancel()
-	for !done() {
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(PollEvery):
+	return launch.Poll{Limit: limit, MinPause: PollEvery, MaxPause: PollEvery}.Until(ctx, func() error {
+		if !done() {
+			return errors.New("it is not ready")
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // waitForNodes polls until nodes are ready, and fails at once if one of them ends.
