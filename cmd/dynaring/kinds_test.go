@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"path/filepath"
 	"strconv"
@@ -19,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 	"github.com/dynaring/dynaring/cmd/internal/node"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/nodetest"
 	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/storage/rdb"
 	kinds "github.com/dynaring/dynaring/storage/version"
@@ -141,44 +141,16 @@ type testNode struct {
 }
 
 func startNode(t *testing.T) *testNode {
-	cfg, open := config.Default(), map[string]net.Listener{}
-	cfg.Name, cfg.DataDir, cfg.GossipAddr = "n1", "data", "127.0.0.1:0"
-	for _, addr := range []*string{&cfg.Addr, &cfg.ClusterAddr, &cfg.PeerAddr, &cfg.HTTPAddr} {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		*addr = ln.Addr().String()
-		open[*addr] = ln
-	}
-	listen := func(addr string) (net.Listener, error) {
-		if ln, ok := open[addr]; ok {
-			return ln, nil
-		}
-		return net.Listen("tcp", "127.0.0.1:0")
-	}
-	cfg, err := cfg.Complete()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cfg.MinFreeDisk, cfg.Timeout = 0, 10*time.Second
-	n, err := node.New(t.Context(), cfg, node.Deps{FS: vfs.NewMem(), Listen: listen, CrashOnPanic: true}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() { done <- n.Run(ctx) }()
-	client := redis.NewClient(&redis.Options{Addr: cfg.Addr, Protocol: 2, ReadTimeout: time.Minute})
-	t.Cleanup(func() {
-		client.Close()
-		cancel()
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
-	})
-	mustRun(t, "cluster", "settled", "-a", cfg.Addr, "--wait", "60s")
-	return &testNode{t, cfg.Addr, cfg.HTTPAddr, client}
+	cfg := nodetest.Config()
+	cfg.Timeout = 10 * time.Second
+	n := nodetest.Launcher[*node.Node](func(ctx context.Context, cfg config.Config) (*node.Node, error) {
+		return node.New(ctx, cfg, node.Deps{FS: vfs.NewMem(), CrashOnPanic: true}, nil)
+	}).Run(t, cfg)
+	addr := n.Ports().Plain[0].Addr().String()
+	client := redis.NewClient(&redis.Options{Addr: addr, Protocol: 2, ReadTimeout: time.Minute})
+	t.Cleanup(func() { client.Close() })
+	mustRun(t, "cluster", "settled", "-a", addr, "--wait", "60s")
+	return &testNode{t, addr, n.Ports().HTTP.Addr().String(), client}
 }
 
 func (n *testNode) do(args ...any) string {

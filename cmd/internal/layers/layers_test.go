@@ -50,7 +50,7 @@ var lines = [][]string{
 
 	// A node: its wiring, and the parts that only a whole node needs.
 	{"cmd/internal/node"},
-	{"cmd/internal/node/console"},
+	{"cmd/internal/node/console", "cmd/internal/node/nodetest"},
 	{"cmd/internal/node/console/keys", "cmd/internal/node/console/operations", "cmd/internal/node/console/overview"},
 	{"cmd/internal/node/console/access", "cmd/internal/node/console/frame", "cmd/internal/node/console/ringchart"},
 	{"cmd/internal/node/membership", "cmd/internal/node/metrics", "cmd/internal/node/workload"},
@@ -178,11 +178,11 @@ var impure = []string{"os", "net", "syscall", "log", "os/exec", "net/http", "io/
 // testOnly are libraries that belong into tests.
 var testOnly = []string{
 	"testing", "pgregory.net/rapid", "github.com/cockroachdb/datadriven",
-	"github.com/rogpeppe/go-internal/testscript", module + "/storage/testenv",
+	"github.com/rogpeppe/go-internal/testscript", module + "/storage/testenv", module + "/cmd/internal/node/nodetest",
 }
 
 // testSupport are the packages that may use them outside their own tests.
-var testSupport = []string{"cmd/internal/sim", "cmd/internal/testreport", "resp/fidelity", "storage/testenv"}
+var testSupport = []string{"cmd/internal/node/nodetest", "cmd/internal/sim", "cmd/internal/testreport", "resp/fidelity", "storage/testenv"}
 
 // topLevel are the folders of the repository.
 var topLevel = []string{"antientropy", "cmd", "coordinator", "docs", "packaging", "replica", "resp", "ring", "storage", "testdata"}

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"slices"
@@ -14,7 +14,7 @@ import (
 func TestOwnCommandsHaveCategories(t *testing.T) {
 	t.Parallel()
 	n, _ := runServing(t)
-	for _, c := range n.resp.Commands() {
+	for _, c := range n.RESP().Commands() {
 		if c.HasSubcommands || c.Since != spec.Own {
 			continue
 		}

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"bytes"
@@ -52,8 +52,8 @@ func TestCommandReference(t *testing.T) {
 	}
 	n, _ := runServing(t)
 	for name, page := range map[string][]byte{
-		"commands.md":    commandsPage(n.resp),
-		"differences.md": differencesPage(t, n.resp, scripts),
+		"commands.md":    commandsPage(n.RESP()),
+		"differences.md": differencesPage(t, n.RESP(), scripts),
 	} {
 		if len(page) > maxReferenceBytes {
 			t.Errorf("%s has %d bytes, more than %d", name, len(page), maxReferenceBytes)
@@ -71,7 +71,7 @@ func TestCommandReference(t *testing.T) {
 // TestKnowsEveryRedisCommand: a node knows every command of a real redis-server, but unsupportedCommands.
 func TestKnowsEveryRedisCommand(t *testing.T) {
 	n, _ := runServing(t)
-	ours, theirs := n.resp.Commands(), ask(t, startRedis(t), "COMMAND LIST")
+	ours, theirs := n.RESP().Commands(), ask(t, startRedis(t), "COMMAND LIST")
 	if len(theirs.List()) == 0 {
 		t.Fatal("Redis lists no commands")
 	}
@@ -96,13 +96,13 @@ func TestScriptsSendEveryCommand(t *testing.T) {
 	for i := range scripts {
 		for _, step := range scripts[i].Steps {
 			if step.Args != nil {
-				if c := n.resp.Find(step.Args); c != nil {
+				if c := n.RESP().Find(step.Args); c != nil {
 					sent[c.Name] = true
 				}
 			}
 		}
 	}
-	for _, c := range n.resp.Commands() {
+	for _, c := range n.RESP().Commands() {
 		if _, other := testedElsewhere[c.Name]; other == sent[c.Name] && c.Since != spec.Own {
 			t.Errorf("%s: sent by a script: %v, by another test: %v", c.Name, sent[c.Name], other)
 		}

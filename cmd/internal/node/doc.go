@@ -16,6 +16,7 @@
 //	httpapi, console       the HTTP port, and the web console on it
 //	status, explain        DCLUSTER STATUS and DEXPLAIN
 //	metrics, workload      Prometheus metrics and INFO; the busiest commands and keys
+//	nodetest               runs nodes within a test
 //
 // The package must only wire: whatever decides something belongs to a component. Time, disk and
 // network come in through [Deps], so that the same assembly runs in the binary and in a simulation.

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -12,7 +12,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
@@ -24,14 +23,14 @@ var eventThemes = append([]string{"string", "bitmap", "hyperloglog"}, likeThemes
 // received the same keyspace events for each key as a subscriber of Redis.
 func TestEventsLikeRedis(t *testing.T) {
 	t.Parallel()
-	n, nodes := runThree(t)
+	members, nodes := launcher(nil).ServeThree(t)
 	redis := startRedis(t)
 	real := listenTo(t, redis)
 	var ours []*eventListener
 	for _, dial := range nodes {
 		ours = append(ours, listenTo(t, dial))
 	}
-	g := newGrammar(n.resp, readCommandTable(t, redis))
+	g := newGrammar(members[0].RESP(), readCommandTable(t, redis))
 	for seed := range seeds(uint64(len(eventThemes))) {
 		g.Rand = rand.New(rand.NewPCG(seed, seed))
 		theme := eventThemes[seed%uint64(len(eventThemes))]
@@ -76,40 +75,6 @@ func eventsDiffer(words []string) bool {
 	name := strings.ToLower(words[0])
 	return name == "msetnx" && len(words) > 3 && slices.Contains(words[2:], words[1]) ||
 		name == "set" && slices.ContainsFunc(words, func(w string) bool { return among("exat pxat", strings.ToLower(w)) })
-}
-
-// runThree runs a cluster until the test ends. It returns the first node, and the plain views of all.
-func runThree(t *testing.T) (first *Node, all []fidelity.Dial) {
-	nodes, all := launcher{}.runThree(t)
-	return nodes[0], all
-}
-
-// runThree runs a cluster until the test ends. It returns the nodes, and their plain views.
-func (l launcher) runThree(t *testing.T) (nodes []*Node, all []fidelity.Dial) {
-	for _, name := range []string{"n1", "n2", "n3"} {
-		cfg := config.Default()
-		if cfg.Name = name; len(nodes) > 0 {
-			cfg.Join = []string{nodes[0].mesh.View().Members["n1"].GossipAddr}
-		}
-		n := l.run(t, cfg)
-		if !await(t.Context(), n.ready) {
-			t.Fatal("it does not serve")
-		}
-		nodes = append(nodes, n)
-		all = append(all, func() (net.Conn, error) { return net.Dial("tcp", n.ports.Plain[0].Addr().String()) })
-	}
-	for i, n := range nodes { // a node that has not learned of a join yet also reports settled
-		for began := time.Now(); !reachesTwo(n) || !strings.Contains(sendInline(t, all[i], "DCLUSTER SETTLED"), ":1"); time.Sleep(50 * time.Millisecond) {
-			if time.Since(began) > time.Minute {
-				t.Fatal(sendInline(t, all[i], "DCLUSTER SETTLED"))
-			}
-		}
-	}
-	return nodes, all
-}
-
-func reachesTwo(n *Node) bool {
-	return len(slices.DeleteFunc(n.mesh.Others(n.mesh.View().Ring), func(name string) bool { return !n.mesh.Peers.Up(name) })) == 2
 }
 
 // eventListener is a client of a server, and a subscriber to its events.
@@ -178,7 +143,7 @@ func (l *eventListener) next(n int) (events []string) {
 // a small hash and in a large one, and of the deletion that the last field causes.
 func TestFieldExpiryEvents(t *testing.T) {
 	t.Parallel()
-	_, nodes := runThree(t)
+	_, nodes := launcher(nil).ServeThree(t)
 	var ours []*eventListener
 	for _, dial := range nodes {
 		ours = append(ours, listenTo(t, dial))

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/nodetest"
 	"github.com/dynaring/dynaring/resp/fidelity"
 	"github.com/dynaring/dynaring/resp/rdbsync"
 	"github.com/dynaring/dynaring/ring"
@@ -41,7 +42,7 @@ func TestSync(t *testing.T) {
 		"ACL SETUSER split on nopass +sync +replconf (~* +get)",
 		"ACL SETUSER backup on nopass %R~* +sync +replconf",
 	} {
-		if reply := sendInline(t, dial, line); strings.HasPrefix(reply, "-") {
+		if reply := nodetest.SendInline(t, dial, line); strings.HasPrefix(reply, "-") {
 			t.Fatal(line, reply)
 		}
 	}
@@ -56,7 +57,7 @@ func TestSync(t *testing.T) {
 			t.Errorf("%s got %v", user, err)
 		}
 	}
-	if reply := sendInline(t, dial, "SYNC"); !strings.Contains(reply, "cannot be a replica") {
+	if reply := nodetest.SendInline(t, dial, "SYNC"); !strings.Contains(reply, "cannot be a replica") {
 		t.Errorf("a replica got %q", reply)
 	}
 }
@@ -80,7 +81,7 @@ func damageRow(t *testing.T, n *Node, key string, field bool) {
 
 func TestExportReadsDamagedKeysFromOtherOwners(t *testing.T) {
 	t.Parallel()
-	nodes, _ := launcher{}.runThree(t)
+	nodes, _ := launcher(nil).ServeThree(t)
 	client := clientOf(t, nodes[0], 2).Conn()
 	defer client.Close()
 	do := func(args ...any) {
@@ -110,7 +111,7 @@ func TestExportReadsDamagedKeysFromOtherOwners(t *testing.T) {
 func TestExportFailsIfTheOnlyCopyIsDamaged(t *testing.T) {
 	t.Parallel()
 	n, dial := runServing(t)
-	sendInline(t, dial, "SET precious v")
+	nodetest.SendInline(t, dial, "SET precious v")
 	damageRow(t, n, "precious", false)
 	if _, err := syncAs(t, dial, "default"); err == nil || !strings.Contains(err.Error(), `"precious" in database 0`) {
 		t.Errorf("got %v", err)

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"flag"
@@ -52,7 +52,7 @@ func TestCommandsLikeRedis(t *testing.T) {
 	t.Parallel()
 	n, ours := runServing(t)
 	real := startRedis(t)
-	g := newGrammar(n.resp, readCommandTable(t, real))
+	g := newGrammar(n.RESP(), readCommandTable(t, real))
 	compareRandom(t, real, ours, likeScripts, g.script)
 }
 

@@ -1,9 +1,7 @@
-package node
+package node_test
 
 import (
-	"bufio"
 	"crypto/tls"
-	"fmt"
 	"io"
 	"net"
 	"strconv"
@@ -13,6 +11,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs/certstest"
+	"github.com/dynaring/dynaring/cmd/internal/node/nodetest"
 	"github.com/dynaring/dynaring/resp/fidelity"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
@@ -50,22 +49,6 @@ func portTo(t *testing.T, dial fidelity.Dial, secure *tls.Config) string {
 	return port
 }
 
-// sendInline returns the reply to an inline command. Unlike ask, it does not flush the keys.
-func sendInline(t *testing.T, dial fidelity.Dial, line string) string {
-	t.Helper()
-	c, err := dial()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	fmt.Fprintf(c, "%s\r\n", line)
-	reply, err := fidelity.ReadReply(bufio.NewReader(c))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return strings.TrimSpace(string(reply))
-}
-
 // exchange is a command for a server, and how its reply begins.
 type exchange struct {
 	at         fidelity.Dial
@@ -75,7 +58,7 @@ type exchange struct {
 func checkExchanges(t *testing.T, all ...exchange) {
 	t.Helper()
 	for _, e := range all {
-		if got := sendInline(t, e.at, e.line); !strings.HasPrefix(got, e.want) {
+		if got := nodetest.SendInline(t, e.at, e.line); !strings.HasPrefix(got, e.want) {
 			t.Fatalf("%s: %q, and not %q", e.line, got, e.want)
 		}
 	}
@@ -90,9 +73,9 @@ func TestMigrate(t *testing.T) {
 	for _, c := range []struct{ from, to fidelity.Dial }{{ours, real}, {real, ours}, {ours, other}} {
 		began := time.Now()
 		for _, line := range []string{"FLUSHALL", "SET s x EX 1000", "RPUSH l a b a", "HSET h f v", "ZADD z 1.5 a", "SADD m a", "XADD x 1-1 n v"} {
-			sendInline(t, c.from, line)
+			nodetest.SendInline(t, c.from, line)
 		}
-		sendInline(t, c.to, "FLUSHALL")
+		nodetest.SendInline(t, c.to, "FLUSHALL")
 		port := portTo(t, c.to, nil)
 		for _, step := range []struct{ options, want, left string }{
 			{"COPY", "+OK", ":6"},
@@ -100,8 +83,8 @@ func TestMigrate(t *testing.T) {
 			{"REPLACE", "+OK", ":0"},
 			{"", "+NOKEY", ":0"},
 		} {
-			got := sendInline(t, c.from, `MIGRATE 127.0.0.1 `+port+` "" 0 5000 `+step.options+` KEYS s l h z m x none`)
-			if left := sendInline(t, c.from, "DBSIZE"); got != step.want || left != step.left {
+			got := nodetest.SendInline(t, c.from, `MIGRATE 127.0.0.1 `+port+` "" 0 5000 `+step.options+` KEYS s l h z m x none`)
+			if left := nodetest.SendInline(t, c.from, "DBSIZE"); got != step.want || left != step.left {
 				t.Errorf("%q: %s, %s keys are left", step.options, got, left)
 			}
 		}
@@ -109,7 +92,7 @@ func TestMigrate(t *testing.T) {
 			"GET s": "x", "LRANGE l 0 -1": "a b a", "HGETALL h": "f v", "ZRANGE z 0 -1 WITHSCORES": "a 1.5", "SMEMBERS m": "a", "XRANGE x - +": "1-1 n v", "EXPIRETIME l": ":-1",
 		} {
 			var words []string
-			for _, w := range strings.Split(sendInline(t, c.to, line), "\r\n") {
+			for _, w := range strings.Split(nodetest.SendInline(t, c.to, line), "\r\n") {
 				if w[0] != '*' && w[0] != '$' {
 					words = append(words, w)
 				}
@@ -118,7 +101,7 @@ func TestMigrate(t *testing.T) {
 				t.Errorf("%s: %s", line, got)
 			}
 		}
-		ttl, _ := strconv.Atoi(sendInline(t, c.to, "TTL s")[1:])
+		ttl, _ := strconv.Atoi(nodetest.SendInline(t, c.to, "TTL s")[1:])
 		if ttl > 1000 || ttl < 999-int(time.Since(began).Seconds()) {
 			t.Errorf("s lives for %d s", ttl)
 		}

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"math/rand/v2"
@@ -33,7 +33,7 @@ func TestNewerCommandsLikeRedis(t *testing.T) {
 	real := startRedisFor(t, fidelity.Needs{Server: fidelity.Redis8})
 	n, ours := runServing(t)
 	old := readCommandTable(t, startRedis(t))
-	g := newGrammar(n.resp, readCommandTable(t, real))
+	g := newGrammar(n.RESP(), readCommandTable(t, real))
 	g.theme = slices.DeleteFunc(slices.Clone(g.all), func(c *spec.Info) bool {
 		return old.hasCommand(c) && old.missingTokens(c) == nil || among(clockCommands, c.Name)
 	})

@@ -155,6 +155,18 @@ func (n *Node) Close() error {
 	return n.store.Close()
 }
 
+// Ready is closed once the node is a member, and its data can be served.
+func (n *Node) Ready() <-chan struct{} { return n.ready }
+
+// Ports returns the node's listeners, which know the ports that the kernel has chosen.
+func (n *Node) Ports() *ports.Set { return &n.ports }
+
+// Mesh returns the node's view of the members, and its connections to them.
+func (n *Node) Mesh() *mesh.Mesh { return &n.mesh }
+
+// RESP returns the server of the node's clients, which has the command table.
+func (n *Node) RESP() *resp.Server { return n.resp }
+
 // fail makes Run stop the node with an error, for example after a disk failure.
 func (n *Node) fail(err error) {
 	select {

@@ -13,54 +13,22 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/nodetest"
 	"github.com/dynaring/dynaring/cmd/internal/node/status"
+	"github.com/dynaring/dynaring/resp/fidelity"
 	"github.com/dynaring/dynaring/storage"
 )
 
-// runSingleNode runs a one-node cluster on any ports until the test ends. Clients must give
-// password.
-func runSingleNode(t *testing.T, password string) *Node {
-	cfg := config.Default()
-	cfg.Name, cfg.RequirePass = "n1", password
-	return runWith(t, cfg)
+// launcher opens nodes on disks in memory. With a log they recover from a panic; without, it ends the test.
+func launcher(log *slog.Logger) nodetest.Launcher[*Node] {
+	return func(ctx context.Context, cfg config.Config) (*Node, error) {
+		return New(ctx, cfg, Deps{FS: vfs.NewMem(), CrashOnPanic: log == nil}, log)
+	}
 }
 
-// runWith runs a node on any ports, and on a disk in memory, until the test ends. A panic ends the test.
-func runWith(t *testing.T, cfg config.Config) *Node { return launcher{}.run(t, cfg) }
-
-// launcher starts the nodes of a test.
-type launcher struct {
-	log     *slog.Logger // if set, nodes recover from panics and log them here
-	prepare func(*Node)  // called before a node runs; optional
-}
-
-func (l launcher) run(t *testing.T, cfg config.Config) *Node {
-	cfg.DataDir = "data"
-	for _, addr := range []*string{&cfg.Addr, &cfg.ClusterAddr, &cfg.PeerAddr, &cfg.GossipAddr, &cfg.HTTPAddr} {
-		*addr = "127.0.0.1:0"
-	}
-	cfg, err := cfg.Complete()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cfg.MinFreeDisk = 0
-	n, err := New(t.Context(), cfg, Deps{FS: vfs.NewMem(), CrashOnPanic: l.log == nil}, l.log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if l.prepare != nil {
-		l.prepare(n)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() { done <- n.Run(ctx) }()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
-	})
-	return n
+// runServing runs a node with the default settings until the test ends, and returns it when it serves clients.
+func runServing(t *testing.T) (*Node, fidelity.Dial) {
+	return launcher(nil).Serve(t, nodetest.Config())
 }
 
 // By the time the connection of a client that sent SHUTDOWN closes, another node can open the
@@ -97,7 +65,7 @@ func TestShutdownEndsLast(t *testing.T) {
 
 // Both ports for clients answer.
 func TestBothPortsAnswer(t *testing.T) {
-	n := runSingleNode(t, "")
+	n := launcher(nil).Run(t, nodetest.Config())
 	for name, ln := range map[string]net.Listener{"plain": n.ports.Plain[0], "cluster": n.ports.Cluster[0]} {
 		c, err := net.Dial("tcp", ln.Addr().String())
 		if err != nil {
@@ -117,10 +85,7 @@ func TestBothPortsAnswer(t *testing.T) {
 
 // A node reports its own status, and exposes it in its metrics.
 func TestStatus(t *testing.T) {
-	n := runSingleNode(t, "")
-	if !await(t.Context(), n.ready) {
-		t.Fatal("it does not serve")
-	}
+	n, _ := runServing(t)
 	s := n.status.Local()
 	got, err := status.DecodeRecord(s.Encode())
 	if err != nil || got.Node != "n1" || got.Unsynced != 0 || got.Pending != 0 || len(got.Peers) != 0 || got.BackgroundShare <= 0 {
@@ -145,7 +110,7 @@ func TestStatus(t *testing.T) {
 // A stopping node is not ready, so that it gets no new clients. It is still healthy, so that no
 // supervisor restarts it.
 func TestStoppingIsNotReady(t *testing.T) {
-	n := runSingleNode(t, "")
+	n := launcher(nil).Run(t, nodetest.Config())
 	ask := func(path string) (int, string) {
 		t.Helper()
 		reply, err := http.Get("http://" + n.ports.HTTP.Addr().String() + path)

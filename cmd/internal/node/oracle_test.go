@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"maps"
@@ -133,7 +133,7 @@ func TestNewerRowsLikeRedis(t *testing.T) {
 		info := ask(t, dial, "COMMAND INFO "+name)
 		return withoutProse(t, info.Append(nil, 2), nil)
 	}
-	for _, c := range n.resp.Commands() {
+	for _, c := range n.RESP().Commands() {
 		hasRow := func(table commandTable) bool { return table.hasCommand(c.Info) && table.missingTokens(c.Info) == nil }
 		if c.Since == spec.Own || c.HasSubcommands || hasRow(tables[0]) {
 			continue

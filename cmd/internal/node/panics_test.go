@@ -2,42 +2,21 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"fmt"
-	"log/slog"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/nodetest"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
-
-// errorLog collects what the nodes of a test log as errors.
-type errorLog struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *errorLog) logger() *slog.Logger {
-	return slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: slog.LevelError}))
-}
-
-func (l *errorLog) Write(line []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(line)
-}
-
-func (l *errorLog) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.NewReplacer(`\n`, "\n", `\t`, "\t").Replace(l.text.String())
-}
 
 func panicsOf(nodes []*Node) (total uint64) {
 	for _, n := range nodes {
@@ -74,16 +53,22 @@ func plantBugs(n *Node) {
 // error or its connection. It is counted, leaves no lock behind and stores no part of a transaction.
 func TestPanicsAreContained(t *testing.T) {
 	t.Parallel()
-	var log errorLog
-	nodes, dials := launcher{log: log.logger(), prepare: plantBugs}.runThree(t)
+	var log nodetest.ErrorLog
+	nodes, dials := nodetest.Launcher[*Node](func(ctx context.Context, cfg config.Config) (*Node, error) {
+		n, err := launcher(log.Logger())(ctx, cfg)
+		if err == nil {
+			plantBugs(n)
+		}
+		return n, err
+	}).ServeThree(t)
 	if ring.Slot([]byte("a")) == ring.Slot([]byte("b")) {
 		t.Fatal("the keys are in one slot")
 	}
 	const script = `redis.call('SET', '{a}1', 'half') redis.call('SET', '{b}1', 'half') `
 	for _, key := range []string{"{a}bug", "{b}bug"} {
-		sendInline(t, dials[0], "SET "+key+" x")
+		nodetest.SendInline(t, dials[0], "SET "+key+" x")
 	}
-	sendInline(t, dials[0], `RPUSH "{b}list bug" x`)
+	nodetest.SendInline(t, dials[0], `RPUSH "{b}list bug" x`)
 	for name, c := range map[string]struct {
 		multi    bool
 		commands [][]any
@@ -129,7 +114,7 @@ func TestPanicsAreContained(t *testing.T) {
 			t.Errorf("%d clients of %s still wait", waiting, n.cfg.Name)
 		}
 	}
-	if reply := sendInline(t, dials[0], `LLEN "{b}list bug"`); reply != ":1" {
+	if reply := nodetest.SendInline(t, dials[0], `LLEN "{b}list bug"`); reply != ":1" {
 		t.Errorf("the list has a length of %s after pops that have failed", reply)
 	}
 	lines, stacks := strings.Count(log.String(), "level=ERROR"), strings.Count(log.String(), "panic=planted stack=")

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"bytes"
@@ -28,7 +28,7 @@ func TestPermissionsLikeRedis(t *testing.T) {
 	t.Parallel()
 	n, ours := runServing(t)
 	real := startRedis(t)
-	g := newRuleGenerator(n.resp, readCommandTable(t, real))
+	g := newRuleGenerator(n.RESP(), readCommandTable(t, real))
 	var users, changes, refusals, dryRuns, commands int
 	for seed := range seeds(comparedUsers) {
 		g.Rand = rand.New(rand.NewPCG(seed, seed))
@@ -68,7 +68,7 @@ func TestKeyPermissionsLikeRedis(t *testing.T) {
 	t.Parallel()
 	n, ours := runServing(t)
 	real := startRedis(t)
-	g := newRuleGenerator(n.resp, readCommandTable(t, real))
+	g := newRuleGenerator(n.RESP(), readCommandTable(t, real))
 	g.Rand = rand.New(rand.NewPCG(1, 1))
 	keys := 0
 	g.values = func(a *spec.Argument) (string, bool) {

@@ -1,16 +1,22 @@
-package node
+package node_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/dynaring/dynaring/cmd/internal/node"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/nodetest"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/fidelity"
@@ -32,23 +38,26 @@ func startRedisFor(t *testing.T, needs fidelity.Needs) fidelity.Dial {
 	return func() (net.Conn, error) { return net.Dial("unix", socket) }
 }
 
-// runServing runs a node until the test ends, and returns it when it serves clients.
-func runServing(t *testing.T) (*Node, fidelity.Dial) { return runServingFor(t, fidelity.Needs{}) }
-
-func runServingFor(t *testing.T, needs fidelity.Needs) (*Node, fidelity.Dial) {
-	n := runSingleNode(t, needs.Password)
-	if !await(t.Context(), n.ready) {
-		t.Fatal("it does not serve")
+// launcher opens nodes on disks in memory. With a log they recover from a panic; without, it ends the test.
+func launcher(log *slog.Logger) nodetest.Launcher[*node.Node] {
+	return func(ctx context.Context, cfg config.Config) (*node.Node, error) {
+		return node.New(ctx, cfg, node.Deps{FS: vfs.NewMem(), CrashOnPanic: log == nil}, log)
 	}
-	view := n.ports.Plain[0]
-	if needs.Cluster {
-		view = n.ports.Cluster[0]
-	}
-	return n, dialTo(view)
 }
 
-func dialTo(ln net.Listener) fidelity.Dial {
-	return func() (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) }
+// runServing runs a node with the default settings until the test ends, and returns it when it serves clients.
+func runServing(t *testing.T) (*node.Node, fidelity.Dial) {
+	return launcher(nil).Serve(t, nodetest.Config())
+}
+
+func runServingFor(t *testing.T, needs fidelity.Needs) fidelity.Dial {
+	cfg := nodetest.Config()
+	cfg.RequirePass = needs.Password
+	n, plain := launcher(nil).Serve(t, cfg)
+	if needs.Cluster {
+		return nodetest.DialTo(n.Ports().Cluster[0])
+	}
+	return plain
 }
 
 // TestLikeRedis sends the scripts of resp/testdata/redis to a real redis-server and to a node,
@@ -66,7 +75,7 @@ func TestLikeRedis(t *testing.T) {
 	for needs, scripts := range byNeeds {
 		t.Run(needs.Server.String(), func(t *testing.T) {
 			real := startRedisFor(t, needs)
-			_, ours := runServingFor(t, needs)
+			ours := runServingFor(t, needs)
 			for i := range scripts {
 				t.Run(scripts[i].String(), func(t *testing.T) { compareScript(t, real, ours, &scripts[i]) })
 			}
@@ -126,10 +135,10 @@ func TestTableLikeRedis(t *testing.T) {
 	var lines []string
 	newer := map[string][]string{}                 // the keywords that Redis lacks, by line
 	containers := map[string]bool{"command": true} // in Redis, others may have more subcommands
-	for _, c := range n.resp.Commands() {
+	for _, c := range n.RESP().Commands() {
 		containers[c.Container] = true
 	}
-	for _, c := range n.resp.Commands() {
+	for _, c := range n.RESP().Commands() {
 		if c.Since == spec.Own || c.Since >= "7.2" || containers[c.Name] {
 			continue
 		}
@@ -192,7 +201,7 @@ func withoutProse(t *testing.T, reply []byte, newer []string) string {
 func TestCategoriesLikeRedis(t *testing.T) {
 	n, ours := runServing(t)
 	shared := map[string]bool{}
-	for _, c := range n.resp.Commands() {
+	for _, c := range n.RESP().Commands() {
 		shared[c.Name] = c.Since != spec.Own && c.Since < "7.2"
 	}
 	names := func(dial fidelity.Dial, line string) (out []string) {
@@ -282,16 +291,13 @@ func TestStandaloneLikeRedis(t *testing.T) {
 	t.Parallel()
 	cfg := config.Default()
 	cfg.Name, cfg.AddrMode = "n1", config.ModeStandalone
-	n := runWith(t, cfg)
-	if !await(t.Context(), n.ready) {
-		t.Fatal("it does not serve")
-	}
-	compareScript(t, startRedis(t), dialTo(n.ports.Plain[0]), scriptOf(
+	n, ours := launcher(nil).Serve(t, cfg)
+	compareScript(t, startRedis(t), ours, scriptOf(
 		"INFO cluster", "CONFIG GET cluster-enabled", "CLUSTER INFO", "CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES",
 		"CLUSTER MYID", "CLUSTER KEYSLOT k", "CLUSTER HELP", "CLUSTER FORGET x", "CLUSTER NOPE", "READONLY", "READWRITE", "ASKING",
 		"EVAL return(redis.pcall('cluster','keyslot','k').err~=nil) 0", "MULTI", "CLUSTER INFO", "EXEC",
 	))
-	compareScript(t, startRedisFor(t, fidelity.Needs{Cluster: true}), dialTo(n.ports.Cluster[0]), scriptOf(
+	compareScript(t, startRedisFor(t, fidelity.Needs{Cluster: true}), nodetest.DialTo(n.Ports().Cluster[0]), scriptOf(
 		"INFO cluster", "CONFIG GET cluster-enabled", "CLUSTER KEYSLOT k", "READONLY",
 	))
 }
@@ -302,11 +308,7 @@ func TestDurabilityIsReported(t *testing.T) {
 	for durability, want := range map[string]string{"always": "always", "one": "everysec", "interval": "everysec"} {
 		cfg := config.Default()
 		cfg.Name, cfg.Durability = "n1", durability
-		n := runWith(t, cfg)
-		if !await(t.Context(), n.ready) {
-			t.Fatal("it does not serve")
-		}
-		dial := dialTo(n.ports.Plain[0])
+		_, dial := launcher(nil).Serve(t, cfg)
 		ask(t, dial, "CONFIG SET appendonly no appendfsync no")
 		values, info := ask(t, dial, "CONFIG GET appendonly appendfsync"), ask(t, dial, "INFO persistence")
 		got := values.List()

@@ -134,10 +134,7 @@ func TestLargeRepliesTakeLittleMemory(t *testing.T) {
 	const most = 12 << 20 // half of a reply: the caches, the unread replies, and what a command holds
 	cfg := config.Default()
 	cfg.Name, cfg.CacheBytes = "n1", config.MinCache
-	n := runWith(t, cfg)
-	if !await(t.Context(), n.ready) {
-		t.Fatal("it does not serve")
-	}
+	n, _ := launcher(nil).Serve(t, cfg)
 	c := clientOf(t, n, 2)
 	fillKey(t, c, "RPUSH list", "%02000d", 0, elements)
 	fillKey(t, c, "SADD set", "%02000d", 0, elements)

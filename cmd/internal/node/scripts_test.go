@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -36,7 +36,7 @@ func TestScriptsLikeRedis(t *testing.T) {
 	t.Parallel()
 	n, ours := runServing(t)
 	real := startRedis(t)
-	g := newGrammar(n.resp, readCommandTable(t, real))
+	g := newGrammar(n.RESP(), readCommandTable(t, real))
 	compareRandom(t, real, ours, 24, func(seed uint64) *fidelity.Script {
 		s := &fidelity.Script{File: "scripts", Steps: []fidelity.Step{loadCallsAll}}
 		for steps := g.someSteps(seed); len(steps) > 0; {

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"bufio"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/nodetest"
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
@@ -28,11 +29,11 @@ const sessionTimeout = 2 * time.Minute
 // nodes.
 func TestSessionsLikeRedis(t *testing.T) {
 	t.Parallel()
-	var log errorLog
-	nodes, dials := launcher{log: log.logger()}.runThree(t)
+	var log nodetest.ErrorLog
+	nodes, dials := launcher(log.Logger()).ServeThree(t)
 	real := startRedis(t)
-	g := &sessionGenerator{grammar: newGrammar(nodes[0].resp, readCommandTable(t, real))}
-	sendInline(t, real, "CONFIG SET hz 500") // so that it notices timeouts at once
+	g := &sessionGenerator{grammar: newGrammar(nodes[0].RESP(), readCommandTable(t, real))}
+	nodetest.SendInline(t, real, "CONFIG SET hz 500") // so that it notices timeouts at once
 	for seed := range seeds(comparedSessions) {
 		session := g.comparable(seed)
 		diffs, err := fidelity.Compare(real, dials[seed%3], session, 2+int(seed/3%2))
@@ -53,19 +54,19 @@ func TestSessionsLikeRedis(t *testing.T) {
 // reply is well-formed, every session ends, and no lock is left behind.
 func TestNoSessionEndsANode(t *testing.T) {
 	t.Parallel()
-	var log errorLog
-	nodes, dials := launcher{log: log.logger()}.runThree(t)
+	var log nodetest.ErrorLog
+	nodes, dials := launcher(log.Logger()).ServeThree(t)
 	target, _ := runServing(t)
-	host, port, _ := net.SplitHostPort(target.ports.Plain[0].Addr().String())
-	g := &sessionGenerator{grammar: newGrammar(nodes[0].resp, nil)}
+	host, port, _ := net.SplitHostPort(target.Ports().Plain[0].Addr().String())
+	g := &sessionGenerator{grammar: newGrammar(nodes[0].RESP(), nil)}
 	for seed := range seeds(unrestrictedRounds) {
 		events := stepOf("config", "set", "notify-keyspace-events", []string{"", "KEAmn"}[seed%2])
 		setUp := append([]fidelity.Step{stepOf("flushall"), events}, typedKeys()...)
-		if err := runSession(t.Context(), nodes[seed%3].ports.Plain[0].Addr().String(), setUp); err != nil {
+		if err := runSession(t.Context(), nodes[seed%3].Ports().Plain[0].Addr().String(), setUp); err != nil {
 			t.Fatal(err)
 		}
 		var sessions sync.WaitGroup
-		for i, ln := range []net.Listener{nodes[0].ports.Plain[0], nodes[1].ports.Plain[0], nodes[2].ports.Plain[0], nodes[seed%3].ports.Cluster[0]} {
+		for i, ln := range []net.Listener{nodes[0].Ports().Plain[0], nodes[1].Ports().Plain[0], nodes[2].Ports().Plain[0], nodes[seed%3].Ports().Cluster[0]} {
 			steps := g.unrestricted(4*seed+uint64(i), host, port)
 			sessions.Go(func() {
 				if err := runSession(t.Context(), ln.Addr().String(), steps); err != nil {
@@ -74,7 +75,7 @@ func TestNoSessionEndsANode(t *testing.T) {
 			})
 		}
 		sessions.Wait()
-		if reply := sendInline(t, dials[seed%3], "DEL k0 k1 k2 k3 {k}4 {x}1 other list:small"); !strings.HasPrefix(reply, ":") {
+		if reply := nodetest.SendInline(t, dials[seed%3], "DEL k0 k1 k2 k3 {k}4 {x}1 other list:small"); !strings.HasPrefix(reply, ":") {
 			t.Errorf("-like.seed %d: DEL answers %s", seed, reply)
 		}
 		if t.Failed() || log.String() != "" {

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"strings"
@@ -13,6 +13,7 @@ import (
 func TestUsersOfOtherServers(t *testing.T) {
 	t.Parallel()
 	n, _ := runServing(t)
+	parser := acl.Parser{Commands: n.RESP().Table.Catalog, AllChannels: n.RESP().Settings().AllChannels}
 	for _, program := range testenv.Servers {
 		t.Run(program.String(), func(t *testing.T) {
 			theirs := startServer(t, program)
@@ -28,7 +29,7 @@ func TestUsersOfOtherServers(t *testing.T) {
 			for _, line := range sendAll(t, theirs, append(commands, []string{"ACL", "LIST"})...)[len(commands)].List() {
 				lines = append(lines, string(line.Bytes()))
 			}
-			users, err := n.aclParser().ParseLines(acl.SplitLines(program.Name, strings.Join(lines, "\n")))
+			users, err := parser.ParseLines(acl.SplitLines(program.Name, strings.Join(lines, "\n")))
 			if err != nil || users.Len() <= len(commands) {
 				t.Errorf("of %d lines for %d names: %v", len(lines), len(commands), err)
 			}
