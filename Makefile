@@ -116,7 +116,7 @@ mutants: ## Break the code in known ways, one after the other, and see that a te
 	$(ROOMY) go test -vet=off -count=1 -timeout 2h -v -run '^TestMutants$$' ./cmd/internal/sim -sim.mutants $(or $(MUTANTS),all)
 
 fuzz: ## Random sessions for SESSIONTIME (5m), against three nodes and redis-server; PROGRAMS (100000) random Lua programs; then every fuzz target for FUZZTIME (10s)
-	go test -vet=off -count=1 -timeout 0 -run '^Test(SessionsLikeRedis|NoSessionEndsANode)$$' ./cmd/internal/node -like.for $(SESSIONTIME)
+	go test -vet=off -count=1 -timeout 0 -run '^Test(SessionsLikeRedis|NoSessionEndsANode)$$' ./cmd/internal/rediscompat -like.for $(SESSIONTIME)
 	go test -vet=off -count=1 -timeout 0 -run '^TestRandomPrograms$$' ./resp/lua -programs $(PROGRAMS)
 	@for pkg in $$(go list ./...); do \
 	  for target in $$(go test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \

@@ -29,7 +29,7 @@ var lines = [][]string{
 	// The program, its subcommands, and the test rigs.
 	{"cmd/dynaring"},
 	{"cmd/internal/cli/local"},
-	{"cmd/internal/cli/probe", "cmd/internal/cli/serve", "cmd/internal/sim"},
+	{"cmd/internal/cli/probe", "cmd/internal/cli/serve", "cmd/internal/rediscompat", "cmd/internal/sim"},
 	{
 		"cmd/internal/blackbox", "cmd/internal/cli/backup", "cmd/internal/cli/cluster", "cmd/internal/cli/restore",
 		"cmd/internal/cli/settings", "cmd/internal/cli/simulate",

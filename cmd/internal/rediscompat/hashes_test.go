@@ -1,4 +1,4 @@
-package node_test
+package rediscompat
 
 import (
 	"math/rand/v2"

@@ -1,4 +1,4 @@
-package node_test
+package rediscompat
 
 import (
 	"bytes"
@@ -63,7 +63,7 @@ func TestCommandReference(t *testing.T) {
 				t.Fatal(err)
 			}
 		} else if now, err := os.ReadFile(referenceDir + name); err != nil || !bytes.Equal(now, page) {
-			t.Errorf("docs/reference/%s is out of date (%v): run go test ./cmd/internal/node -run TestCommandReference -rewrite", name, err)
+			t.Errorf("docs/reference/%s is out of date (%v): run go test ./cmd/internal/rediscompat -run TestCommandReference -rewrite", name, err)
 		}
 	}
 }
