@@ -59,12 +59,7 @@ func TestProtocolLikeRedis(t *testing.T) {
 
 // startRedis starts a redis-server for the test and returns its socket.
 func startRedis(t *testing.T, password string) string {
-	socket, stop, err := fidelity.Start(testenv.Redis7.Need(t), testenv.SocketDir(t), fidelity.Needs{Password: password})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(stop)
-	return socket
+	return fidelity.Start(t, testenv.Redis7, fidelity.Needs{Password: password})
 }
 
 // startOurs serves a new node on a socket, and returns the socket.

@@ -9,7 +9,10 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 const (
@@ -20,9 +23,25 @@ const (
 	portTries = 100
 )
 
-// Start runs a real redis-server, the program at path, with nothing on
-// disk. Its Unix socket is in dir. stop ends the server.
-func Start(path, dir string, needs Needs) (socket string, stop func(), err error) {
+// Start runs a real redis-server, with nothing on disk, until the test ends. It returns the server's
+// Unix socket. Without the program, the test is skipped.
+func Start(t testing.TB, program testenv.Program, needs Needs) string {
+	t.Helper()
+	socket, stop, err := startServer(program.Need(t), testenv.SocketDir(t), needs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(stop)
+	return socket
+}
+
+// DialUnix connects to a Unix socket.
+func DialUnix(socket string) Dial {
+	return func() (net.Conn, error) { return net.Dial("unix", socket) }
+}
+
+// startServer runs the program at path. Its Unix socket is in dir. stop ends the server.
+func startServer(path, dir string, needs Needs) (socket string, stop func(), err error) {
 	if socket = filepath.Join(dir, "redis.sock"); len(socket) > maxSocket {
 		return "", nil, fmt.Errorf("the directory's name is too long for a socket: %s", dir)
 	}

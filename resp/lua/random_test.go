@@ -21,12 +21,7 @@ var (
 
 // startRedis starts a redis-server for a test, and returns its socket.
 func startRedis(t *testing.T) string {
-	socket, stop, err := fidelity.Start(testenv.Redis7.Need(t), testenv.SocketDir(t), fidelity.Needs{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(stop)
-	return socket
+	return fidelity.Start(t, testenv.Redis7, fidelity.Needs{})
 }
 
 // reference compares the engine with a redis-server.

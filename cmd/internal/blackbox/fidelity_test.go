@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/resp/fidelity"
-	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestFidelity runs the same scripts, in both protocols, round-robin on a cluster of three
@@ -34,7 +33,7 @@ func compareServers(t *testing.T, needs fidelity.Needs, scripts []fidelity.Scrip
 	if needs.Cluster || needs.Alone {
 		size = 1
 	}
-	theirs := startRealRedis(t, needs)
+	theirs := fidelity.DialUnix(fidelity.Start(t, needs.Server.Program(), needs))
 	nodes := startCluster(t, size, "--requirepass", needs.Password).nodes
 	for i := range scripts {
 		for _, proto := range []int{2, 3} {
@@ -56,15 +55,4 @@ func compareServers(t *testing.T, needs fidelity.Needs, scripts []fidelity.Scrip
 
 func tcpDial(addr string) fidelity.Dial {
 	return func() (net.Conn, error) { return net.Dial("tcp", addr) }
-}
-
-// startRealRedis runs a redis-server with one database and nothing on disk.
-func startRealRedis(t *testing.T, needs fidelity.Needs) fidelity.Dial {
-	t.Helper()
-	socket, stop, err := fidelity.Start(needs.Server.Program().Need(t), testenv.SocketDir(t), needs)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(stop)
-	return func() (net.Conn, error) { return net.Dial("unix", socket) }
 }

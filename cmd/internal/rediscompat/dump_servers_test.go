@@ -2,7 +2,6 @@ package rediscompat
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -13,13 +12,7 @@ import (
 )
 
 func startServer(t *testing.T, program testenv.Program) fidelity.Dial {
-	t.Helper()
-	socket, stop, err := fidelity.Start(program.Need(t), testenv.SocketDir(t), fidelity.Needs{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(stop)
-	return func() (net.Conn, error) { return net.Dial("unix", socket) }
+	return fidelity.DialUnix(fidelity.Start(t, program, fidelity.Needs{}))
 }
 
 // exchanged is a value: how it is written, with # for a string, and how it is read.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +19,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/fidelity"
-	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // This file compares a whole node with a real redis-server: the replies to all commands, and
@@ -30,12 +28,7 @@ import (
 func startRedis(t *testing.T) fidelity.Dial { return startRedisFor(t, fidelity.Needs{}) }
 
 func startRedisFor(t *testing.T, needs fidelity.Needs) fidelity.Dial {
-	socket, stop, err := fidelity.Start(needs.Server.Program().Need(t), testenv.SocketDir(t), needs)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(stop)
-	return func() (net.Conn, error) { return net.Dial("unix", socket) }
+	return fidelity.DialUnix(fidelity.Start(t, needs.Server.Program(), needs))
 }
 
 // launcher opens nodes on disks in memory. With a log they recover from a panic; without, it ends the test.
