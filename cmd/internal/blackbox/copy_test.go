@@ -51,10 +51,7 @@ func startProgram(t *testing.T, program string, args ...string) *redisServer {
 
 func (r *redisServer) start() {
 	r.t.Helper()
-	var err error
-	if r.process, err = (launch.Command{Program: r.program, Args: r.args, LogFile: os.DevNull}).Start(); err != nil {
-		r.t.Fatal(err)
-	}
+	r.process = startProcess(r.t, launch.Command{Program: r.program, Args: r.args, LogFile: os.DevNull})
 	client := r.rdb(0)
 	defer client.Close()
 	eventually(r.t, "redis-server answers", func() error { return client.Ping(r.t.Context()).Err() })

@@ -1,9 +1,8 @@
 package blackbox
 
 import (
-	"context"
 	"fmt"
-	"os/exec"
+	"os"
 	"runtime"
 	"strings"
 	"sync"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -78,15 +78,8 @@ func TestSteadyUnderLoad(t *testing.T) {
 
 // useProcessor keeps a processor busy until the test ends.
 func useProcessor(t *testing.T) {
-	ctx, stop := context.WithCancel(context.Background())
-	hog := exec.CommandContext(ctx, "sh", "-c", "while :; do :; done")
-	if err := hog.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		stop()
-		_ = hog.Wait()
-	})
+	hog := startProcess(t, launch.Command{Program: "sh", Args: []string{"-c", "while :; do :; done"}, LogFile: os.DevNull})
+	t.Cleanup(hog.Kill)
 }
 
 // loadNewKeys writes keys in pipelines until all have been written. It fails with the

@@ -86,14 +86,17 @@ func (s *server) logPath() string     { return filepath.Join(s.dir, "log") }
 // start runs the process. It does not wait for it to serve.
 func (s *server) start() {
 	s.t.Helper()
-	process, err := launch.Command{
-		Program: s.program, Args: s.args, Env: append([]string{"GORACE=halt_on_error=1"}, s.env...),
-		Dir: s.dir, LogFile: s.logPath(), Host: s.on,
-	}.Start()
+	env := append([]string{"GORACE=halt_on_error=1"}, s.env...)
+	s.process = startProcess(s.t, launch.Command{Program: s.program, Args: s.args, Env: env, Dir: s.dir, LogFile: s.logPath(), Host: s.on})
+}
+
+func startProcess(t *testing.T, command launch.Command) *launch.Process {
+	t.Helper()
+	process, err := command.Start()
 	if err != nil {
-		s.t.Fatal(err)
+		t.Fatal(err)
 	}
-	s.process = process
+	return process
 }
 
 // wait waits for the process's end and returns its exit code, -1 after a kill.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os/exec"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -87,14 +88,9 @@ func (l *ledger) transfers() (byClient []int64) {
 // checkLedger has redis-server load a backup, which must add up and have the acknowledged transfers.
 func checkLedger(t *testing.T, file string, acked []int64) {
 	t.Helper()
-	ctx, stop := context.WithCancel(t.Context())
-	socket := filepath.Join(testenv.SocketDir(t), "s")
-	server := exec.CommandContext(ctx, "redis-server", "--port", "0", "--unixsocket", socket, "--save", "",
-		"--dir", filepath.Dir(file), "--dbfilename", filepath.Base(file))
-	if err := server.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer func() { stop(); _ = server.Wait() }() // it reports the kill
+	ctx, socket := t.Context(), filepath.Join(testenv.SocketDir(t), "s")
+	args := []string{"--port", "0", "--unixsocket", socket, "--save", "", "--dir", filepath.Dir(file), "--dbfilename", filepath.Base(file)}
+	defer startProcess(t, launch.Command{Program: "redis-server", Args: args, LogFile: os.DevNull}).Kill()
 	client := redis.NewClient(&redis.Options{Network: "unix", Addr: socket})
 	defer client.Close()
 	eventually(t, "redis-server has loaded the backup", func() error { return client.DBSize(ctx).Err() })

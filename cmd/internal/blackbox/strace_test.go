@@ -37,11 +37,7 @@ func (s *server) trace(args ...string) *trace {
 	s.t.Helper()
 	path := needClient(s.t, "strace", "-V")
 	args = append([]string{"-f", "-qq", "-o", os.DevNull, "-p", fmt.Sprint(s.process.PID())}, args...)
-	process, err := launch.Command{Program: path, Args: args, LogFile: filepath.Join(s.t.TempDir(), "strace")}.Start()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	r := &trace{s, process}
+	r := &trace{s, startProcess(s.t, launch.Command{Program: path, Args: args, LogFile: filepath.Join(s.t.TempDir(), "strace")})}
 	s.t.Cleanup(r.end)
 	r.waitAttached()
 	return r
