@@ -11,10 +11,6 @@ import (
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
-func startServer(t *testing.T, program testenv.Program) fidelity.Dial {
-	return fidelity.DialUnix(fidelity.Start(t, program, fidelity.Needs{}))
-}
-
 // exchanged is a value: how it is written, with # for a string, and how it is read.
 type exchanged struct{ writes, reads []string }
 
@@ -73,7 +69,7 @@ func TestValuesOfOtherServers(t *testing.T) {
 	for _, program := range testenv.Servers {
 		t.Run(program.String(), func(t *testing.T) {
 			t.Parallel()
-			theirs := startServer(t, program)
+			theirs := fidelity.DialUnix(fidelity.Start(t, program, fidelity.Needs{}))
 			_, ours := runServing(t)
 			exchangeAll(t, theirs, ours)
 			for _, name := range []string{"hash-max-listpack-value", "zset-max-listpack-value", "set-max-listpack-value"} {

@@ -92,10 +92,8 @@ func compareScript(t *testing.T, real, ours fidelity.Dial, s *fidelity.Script) {
 func scriptOf(lines ...string) *fidelity.Script {
 	s := &fidelity.Script{File: "test"}
 	for i, l := range lines {
-		step := fidelity.Step{Line: i + 1, Text: l}
-		for w := range strings.FieldsSeq(l) {
-			step.Args = append(step.Args, []byte(w))
-		}
+		step := stepOf(strings.Fields(l)...)
+		step.Line, step.Text = i+1, l
 		s.Steps = append(s.Steps, step)
 	}
 	return s

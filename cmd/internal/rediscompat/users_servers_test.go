@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/fidelity"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -16,7 +17,7 @@ func TestUsersOfOtherServers(t *testing.T) {
 	parser := acl.Parser{Commands: n.RESP().Table.Catalog, AllChannels: n.RESP().Settings().AllChannels}
 	for _, program := range testenv.Servers {
 		t.Run(program.String(), func(t *testing.T) {
-			theirs := startServer(t, program)
+			theirs := fidelity.DialUnix(fidelity.Start(t, program, fidelity.Needs{}))
 			names := sendAll(t, theirs, []string{"COMMAND", "LIST"}, []string{"ACL", "CAT"})
 			var commands [][]string
 			for kind, prefix := range []string{"", "@"} {
