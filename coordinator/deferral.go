@@ -110,7 +110,12 @@ const replySlack = 8
 // too much memory, the remaining slots are refused.
 func (p *Pipeline) writeSlots(ctx context.Context, ops []quorum.Write, most, held int) int {
 	for len(ops) > 0 && p.Env.RequestMemory.Allows(budget.PerCarriedByte*held) {
-		n, deferred := p.writeBatch(ctx, ops, most)
+		n := batchLen(ops, most)
+		for n < len(ops) && ops[n].Update.Key.Slot == ops[n-1].Update.Key.Slot { // a lane applies only one batch atomically
+			n++
+		}
+		p.Cluster.WriteTxn(ctx, p.request, ops[:n])
+		deferred := dropCells(ops[:n])
 		for i := range n {
 			held += ops[i].Update.Operation.(*command.Call).ReplySize()
 		}

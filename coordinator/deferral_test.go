@@ -87,8 +87,8 @@ type deferralSpy struct {
 	torn     bool
 }
 
-func (s *deferralSpy) Write(ctx context.Context, req quorum.Request, ops []quorum.Write) {
-	s.Cluster.Write(ctx, req, ops)
+func (s *deferralSpy) WriteTxn(ctx context.Context, req quorum.Request, ops []quorum.Write) {
+	s.Cluster.WriteTxn(ctx, req, ops)
 	for i := range ops {
 		if ops[i].Err == quorum.ErrDeferred {
 			s.deferred++

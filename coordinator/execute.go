@@ -73,7 +73,7 @@ func (p *Pipeline) execute(ctx context.Context, some []forward.Command, out []by
 	}
 	defer p.Reset() // also after a panic: it closes the snapshots
 	planned := p.Calls
-	if some[0].InTxn {
+	if some[0].InTxn || p.request.Lock != nil {
 		(*executor)(p).RunAsLeader(ctx, txn.BySlot(p.Calls))
 		out = slices.Grow(out, p.replyBytes()) // none of them is deferred
 	} else {

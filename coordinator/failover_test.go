@@ -136,7 +136,7 @@ func TestAbortOvertakesLockRequest(t *testing.T) {
 				both.Wait()
 			}
 			both.Go(func() { _, _ = n.Call("", &txn.Message{ID: id, Kind: txn.MsgLock, Mark: 1, Slots: []uint16{1}}) })
-			if both.Wait(); n.AnyLocked() {
+			if both.Wait(); n.locks.AnyLocked() {
 				t.Fatal("an aborted transaction holds a lock")
 			}
 		}

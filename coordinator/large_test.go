@@ -89,7 +89,7 @@ func TestSmallWriteToLargeCellHasItsTime(t *testing.T) {
 			}
 			return fate{}
 		})
-		if w := n.write(quorum.Write{Mode: quorum.ReadModifyWrite, Update: replica.Update{Key: key("k"), Operation: &always{Kind: replica.Delete}}}); w[0].Err != nil {
+		if w := n.write(quorum.Write{Read: quorum.QuorumRead, Update: replica.Update{Key: key("k"), Operation: &always{Kind: replica.Delete}}}); w[0].Err != nil {
 			t.Fatal(w[0].Err)
 		}
 	})

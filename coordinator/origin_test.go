@@ -36,7 +36,7 @@ func TestOriginDigestSavesTheRead(t *testing.T) {
 		}
 		time.Sleep(wire.MaxMessageAge)
 		incr("1", 0) // no node has led the slot before
-		if err := other.write(quorum.Write{Mode: quorum.ReadModifyWrite, Update: replica.Update{Key: key("k"), Operation: &always{Kind: replica.Incr, By: 0}}})[0].Err; err != nil {
+		if err := other.write(quorum.Write{Read: quorum.QuorumRead, Update: replica.Update{Key: key("k"), Operation: &always{Kind: replica.Incr, By: 0}}})[0].Err; err != nil {
 			t.Fatal(err)
 		}
 		incr("2", 1) // another node has just led the slot, so the digest may be stale

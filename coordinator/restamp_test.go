@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -150,12 +151,12 @@ func TestLastTransactionWins(t *testing.T) {
 				writes := make([]quorum.Write, len(keys))
 				for i, name := range keys {
 					writes[i] = put(name, n.name)
-					if writes[i].InTxn = true; reads[i] {
-						writes[i].Mode = quorum.ReadModifyWrite
+					if reads[i] {
+						writes[i].Read = quorum.QuorumRead
 					}
 				}
 				all.Go(func() {
-					n.write(writes...)
+					n.WriteTxn(context.Background(), quorum.Request{}, writes)
 					r.mu.Lock()
 					failed = failed || writes[0].Err != nil
 					r.mu.Unlock()

@@ -252,7 +252,7 @@ func (n *node) execute(ctx context.Context, req quorum.Request, x *forward.Exec)
 			n.Write(ctx, req, writes)
 			cmd.Reply, cmd.Err = []byte("OK"), writes[0].Err
 		case "INCR":
-			writes := []quorum.Write{{Update: replica.Update{Key: key, Operation: &always{Kind: replica.Incr, By: 1}}, Quorum: x.Quorum, Mode: quorum.ReadModifyWrite, StandIn: cmd.StandIn, OriginState: cmd.OriginState}}
+			writes := []quorum.Write{{Update: replica.Update{Key: key, Operation: &always{Kind: replica.Incr, By: 1}}, Quorum: x.Quorum, Read: quorum.QuorumRead, StandIn: cmd.StandIn, OriginState: cmd.OriginState}}
 			n.Write(ctx, req, writes)
 			cmd.Reply, cmd.Err = fmt.Append(nil, writes[0].Update.Number), writes[0].Err
 		}

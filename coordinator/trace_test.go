@@ -147,7 +147,7 @@ func (tr *tracer) stateOf(name string, keys []datadriven.CmdArg) string {
 		return "down"
 	}
 	state := joinEach(keys, " ", func(k datadriven.CmdArg) string { return k.Key + "=" + text(n.holds(k.Key)) })
-	if n.AnyLocked() {
+	if n.locks.AnyLocked() {
 		state += ", a locked slot"
 	}
 	if n.replica.CommitRecords().Len() > 0 {

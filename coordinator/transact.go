@@ -83,7 +83,7 @@ func (e *executor) RunAsLeader(ctx context.Context, calls []*command.Call) {
 		op := &writes[i]
 		p.setWrite(op, c)
 		op.Update.MayDefer, op.Update.InTxn = !sameSlot && !c.StoresCommitted, !c.StoresCommitted
-		op.InTxn, op.Update.Frees = true, !grows // a full disk refuses all calls, or none
+		op.Update.Frees = !grows // a full disk refuses all calls, or none
 		op.Drains = op.Drains || p.txn.Drains() || c.StoresCommitted && p.Env.Upgraded(peer.VersionDrains)
 	}
 	p.writeSlots(ctx, writes, MaxCalls, 0)

@@ -101,7 +101,7 @@ func TestTransfers(t *testing.T) {
 func (r *rig) atRest() {
 	r.t.Helper()
 	for _, n := range r.nodes {
-		if locked, records := n.AnyLocked(), n.replica.CommitRecords().Len(); locked || records > 0 {
+		if locked, records := n.locks.AnyLocked(), n.replica.CommitRecords().Len(); locked || records > 0 {
 			r.t.Errorf("%s has locked slots: %t, and keeps %d commit records", n.name, locked, records)
 		}
 	}

@@ -22,7 +22,7 @@ func put(name, value string) quorum.Write {
 }
 
 func incr(name string) quorum.Write {
-	return quorum.Write{Mode: quorum.ReadModifyWrite, Update: replica.Update{Key: key(name), Operation: &always{Kind: replica.Incr, By: 1}}}
+	return quorum.Write{Read: quorum.QuorumRead, Update: replica.Update{Key: key(name), Operation: &always{Kind: replica.Incr, By: 1}}}
 }
 
 // write carries out operations at n as one batch.
@@ -222,7 +222,7 @@ func TestWriteBatch(t *testing.T) {
 // another key, and an operation that writes nothing.
 func TestWriteScattered(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
-		nothing := quorum.Write{Mode: quorum.ReadModifyWrite, Update: replica.Update{Key: key("c"), Operation: untouched{}}}
+		nothing := quorum.Write{Read: quorum.QuorumRead, Update: replica.Update{Key: key("c"), Operation: untouched{}}}
 		for i, w := range r.nodes["n1"].write(put("a", "100"), put("b", "x"), incr("a"), nothing) {
 			if w.Err != nil {
 				t.Fatal(i, w.Err)
@@ -423,9 +423,10 @@ func TestSetOfACounter(t *testing.T) {
 func TestRefusedWriteFailsItsWholeSlot(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		r.setDown("n3", true)
-		first, second := put("{t}a", "v"), put("{t}b", "v")
-		first.InTxn, second.InTxn, second.W = true, true, 3
-		for _, w := range r.nodes["n1"].write(first, second) {
+		writes := []quorum.Write{put("{t}a", "v"), put("{t}b", "v")}
+		writes[1].W = 3
+		r.nodes["n1"].WriteTxn(context.Background(), quorum.Request{}, writes)
+		for _, w := range writes {
 			quorumError(t, w.Err, 3, 2)
 		}
 		r.nowhere("{t}a")

@@ -170,6 +170,10 @@ func (n *fakeNode) Write(_ context.Context, _ quorum.Request, ops []quorum.Write
 	}
 }
 
+func (n *fakeNode) WriteTxn(ctx context.Context, req quorum.Request, ops []quorum.Write) {
+	n.Write(ctx, req, ops)
+}
+
 func (n *fakeNode) faulty(op string, key []byte) error {
 	if n.fault == nil {
 		return nil

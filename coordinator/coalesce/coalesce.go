@@ -14,13 +14,19 @@ import (
 // errBatchPanicked is the outcome of a forwarded write whose batch has ended in a panic.
 const errBatchPanicked = command.Fault("UNCERTAIN internal error (see this node's log): the command may have taken effect")
 
-// Coalescer has the methods of [quorum.Quorums] and [forward.Forwarder] that run batches, with the
+// Quorums runs batches of reads and writes: it is the coordinator.
+type Quorums interface {
+	Read(ctx context.Context, req quorum.Request, ops []quorum.Read)
+	Write(ctx context.Context, req quorum.Request, ops []quorum.Write)
+}
+
+// Coalescer has the methods of [Quorums] and [forward.Forwarder] that run batches, with the
 // same results. They may be called from any goroutine, but only for this node's own clients, and
 // not in a transaction.
 type Coalescer struct {
 	router    *route.Router
 	replica   *replica.Replica
-	quorums   *quorum.Quorums
+	quorums   Quorums
 	forwarder *forward.Forwarder
 
 	reads    merger[quorum.Read]
@@ -29,7 +35,7 @@ type Coalescer struct {
 }
 
 // New returns a Coalescer.
-func New(rt *route.Router, r *replica.Replica, q *quorum.Quorums, fw *forward.Forwarder) *Coalescer {
+func New(rt *route.Router, r *replica.Replica, q Quorums, fw *forward.Forwarder) *Coalescer {
 	c := &Coalescer{router: rt, replica: r, quorums: q, forwarder: fw}
 	c.reads.init(func(op *quorum.Read) *error { return &op.Err })
 	c.writes.init(func(op *quorum.Write) *error { return &op.Err })
@@ -37,7 +43,7 @@ func New(rt *route.Router, r *replica.Replica, q *quorum.Quorums, fw *forward.Fo
 	return c
 }
 
-// Read is [quorum.Quorums.Read].
+// Read is [Quorums.Read].
 func (c *Coalescer) Read(ctx context.Context, req quorum.Request, ops []quorum.Read) {
 	n := c.newNeeds(ctx)
 	for i := range ops {
@@ -50,12 +56,12 @@ func (c *Coalescer) Read(ctx context.Context, req quorum.Request, ops []quorum.R
 	})
 }
 
-// Write is [quorum.Quorums.Write].
+// Write is [Quorums.Write].
 func (c *Coalescer) Write(ctx context.Context, req quorum.Request, ops []quorum.Write) {
 	n := c.newNeeds(ctx)
 	for i := range ops {
 		op, class := &ops[i], command.Blind
-		if op.Mode.ReadsFirst() {
+		if op.NeedsLeader() {
 			class = command.RMW
 		}
 		n.add(op.Update.Key.Slot, class, op.Quorum, op.Bytes)

@@ -15,12 +15,12 @@ import (
 // costBytes of a value count as much against an admission window as one operation.
 const costBytes = 4 << 10
 
-// admit waits until the admission windows of all nodes that get copies have room for the
-// writes.
-func (d *writeDriver) admit(ctx context.Context, given route.Limits, writes []Write) {
-	r := d.q.router.Ring()
+// admit returns the writes as a batch, once the admission windows of all nodes that get copies have room
+// for them.
+func (q *Quorums) admit(ctx context.Context, req Request, writes []Write) *batch {
+	b, r, given := q.newBatch(req, writes), q.router.Ring(), req.Limits
 	if r == nil {
-		return
+		return b
 	}
 	for from := 0; from < len(writes); {
 		p, cost := r.Lookup(writes[from].Update.Key.Slot), 0
@@ -31,11 +31,12 @@ func (d *writeDriver) admit(ctx context.Context, given route.Limits, writes []Wr
 			}
 			cost += 1 + w.Bytes/costBytes
 		}
-		d.q.router.AwaitReachable(ctx, p, (*ring.Preference).HintHolders, d.q.router.WriteQuorum(writes[from-1].W, p.Width))
-		d.claims.add(d.q, p.Owners, cost, given.Forwarded())
-		d.claims.add(d.q, p.Pending, cost, given.Forwarded())
+		q.router.AwaitReachable(ctx, p, (*ring.Preference).HintHolders, q.router.WriteQuorum(writes[from-1].W, p.Width))
+		b.claims.add(q, p.Owners, cost, given.Forwarded())
+		b.claims.add(q, p.Pending, cost, given.Forwarded())
 	}
-	d.claims.admit(ctx, &d.Driver, given)
+	b.claims.admit(ctx, &b.Driver, given)
+	return b
 }
 
 // claim is a batch's share of one node's admission window.

@@ -23,78 +23,37 @@ const (
 	maxResends = 100
 )
 
-// spansLanes reports whether writes are transactions on several of the replica's lanes.
-func (q *Quorums) spansLanes(writes []Write) bool {
-	if len(writes) < 2 || !writes[0].InTxn {
-		return false
-	}
-	first := q.replica.LaneOf(writes[0].Update.Key.Slot)
-	for i := range writes {
-		if q.replica.LaneOf(writes[i].Update.Key.Slot) != first {
-			return true
-		}
-	}
-	return false
-}
-
-// writeByLane runs each lane's writes as a batch of their own. A batch is sent once its last lane has
-// applied it, so later writes on a faster lane would overtake a transaction that they build on.
-func (q *Quorums) writeByLane(ctx context.Context, req Request, writes []Write) {
-	byLane := map[int][]int{}
-	for i := range writes {
-		lane := q.replica.LaneOf(writes[i].Update.Key.Slot)
-		byLane[lane] = append(byLane[lane], i)
-	}
-	var batches sync.WaitGroup
-	for _, indexes := range byLane {
-		batches.Go(func() {
-			batch := make([]Write, len(indexes))
-			for n, i := range indexes {
-				batch[n] = writes[i]
-			}
-			q.Write(ctx, req, batch)
-			for n, i := range indexes {
-				writes[i] = batch[n]
-			}
-		})
-	}
-	batches.Wait()
-}
-
 // trackConfirmation has the replica note a transaction's batch as unconfirmed. A single write is
 // atomic by itself.
-func (d *writeDriver) trackConfirmation() {
-	if d.inTxn && len(d.batch.Ops) > 1 {
-		d.batch.Unconfirmed = new(unconfirmed.Txn)
+func trackConfirmation(b *batch) {
+	if len(b.live) > 1 {
+		t := new(unconfirmed.Txn)
+		b.updates.Unconfirmed, b.onProgress = t, func() { updateConfirmation(&b.replication, t) }
 	}
 }
 
-// updateConfirmation confirms or stalls the batch's transaction, as the answers so far say.
-func (d *writeDriver) updateConfirmation() {
-	t := d.batch.Unconfirmed
-	if t == nil {
-		return
-	}
+// updateConfirmation confirms or stalls a transaction, as the answers so far say.
+func updateConfirmation(r *replication, t *unconfirmed.Txn) {
 	var open []*writeGroup
 	failed := false
-	d.Mu.Lock()
-	for i := range d.groups {
-		if g := &d.groups[i]; d.stage != refused && g.result != quorumMet && g.tally.succeeded&^bit(0) == 0 {
+	r.Mu.Lock()
+	for i := range r.groups {
+		if g := &r.groups[i]; r.stage != refused && g.result != quorumMet && g.tally.succeeded&^bit(0) == 0 {
 			open, failed = append(open, g), failed || g.lostCopy || g.result == quorumMissed
 		}
 	}
-	ready := d.stage != queued // else some frames may not be encoded yet
-	d.Mu.Unlock()
+	ready := r.stage != queued // else some frames may not be encoded yet
+	r.Mu.Unlock()
 	if len(open) == 0 {
-		d.q.replica.Unconfirmed.Confirm(t)
+		r.q.replica.Unconfirmed.Confirm(t)
 	} else if failed && ready {
-		d.stall(t, open)
+		r.q.stall(t, open)
 	}
 }
 
 // stall has the cells of some groups sent again.
-func (d *writeDriver) stall(t *unconfirmed.Txn, groups []*writeGroup) {
-	if !d.q.replica.Unconfirmed.Stall(t) {
+func (q *Quorums) stall(t *unconfirmed.Txn, groups []*writeGroup) {
+	if !q.replica.Unconfirmed.Stall(t) {
 		return
 	}
 	s := stalledTxn{txn: t}
@@ -105,19 +64,18 @@ func (d *writeDriver) stall(t *unconfirmed.Txn, groups []*writeGroup) {
 		}
 	}
 	// The cells may be sent for longer than wire.OpLifetime (invariant: no resurrection).
-	s.unpin = d.q.replica.PinKeys(pin.KeysOf(s.cells))
-	d.q.resends.add(s)
+	s.unpin = q.replica.PinKeys(pin.KeysOf(s.cells))
+	q.resends.add(s)
 }
 
-// awaitStalled waits until a slot has no stalled transaction, on which a write could build. It leaves
+// awaitStalled waits until a write's slot has no stalled transaction, on which it could build. It leaves
 // half of the request's time for the write. At W = 1 no write waits for another node.
-func (d *writeDriver) awaitStalled(slot uint16, need int) error {
-	b := d.q.replica.Unconfirmed.Barrier()
-	if b.AddStalled(slot); b.IsEmpty() || need < 2 || b.Await(time.Until(d.Deadline)-d.q.router.Timeout()/2) {
+func (b *batch) awaitStalled(op *operation) error {
+	stalled, need := b.q.replica.Unconfirmed.Barrier(), b.groupOf(op.key).tally.need
+	if stalled.AddStalled(op.Update.Key.Slot); stalled.IsEmpty() || need < 2 || stalled.Await(time.Until(b.Deadline)-b.q.router.Timeout()/2) {
 		return nil
 	}
-	d.q.Counters.NoQuorum.Add(1)
-	return &route.NoQuorumError{Op: "write", Need: need, Got: 1}
+	return b.q.noQuorum(Put, need, 1)
 }
 
 // stalledTxn is a transaction that has to be sent again. There are few: their slots take no further

@@ -132,7 +132,7 @@ func TestCopies(t *testing.T) {
 	})
 }
 
-// answerOf gives a node's answer to copies, as writeDriver.recordAnswer does.
+// answerOf gives a node's answer to copies, as replication.recordAnswer does.
 func answerOf(t *testing.T, d *datadriven.TestData, k *copies, node, what string, now time.Time, o peerState) (more string) {
 	pos := slices.IndexFunc(k.legs, func(l leg) bool { return l.node == node })
 	if pos < 0 {

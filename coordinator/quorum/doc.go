@@ -1,20 +1,24 @@
 // Package quorum reads cells at R and writes them at W: Dynamo's sloppy quorum with hinted handoff
 // and read repair (Dynamo, sections 4.5 and 4.6). [Quorums.Read] and [Quorums.Write] take batches;
-// one command is a batch of one. [Quorums.Replicate] is the second half of Write, for the commit of
-// a cross-slot transaction. [Gather] asks nodes any other question, and counts their answers.
+// one command is a batch of one. [Gather] asks nodes any other question, and counts their answers.
 //
-// # The life of a write
+// # The put
 //
-// These are the steps of the paper's put, as a DPUT takes them with N = 3 and W = 2. The other modes
-// of a write add to them (mode.go).
+// Begin with write.go, which is the paper's put. A DPUT takes these steps, with N = 3 and W = 2:
 //
-//  1. [Quorums.Write] finds the key's owners in its preference list (write.go: addWrite, groupFor).
-//  2. [replica.Replica.Update] runs the command on this node, mints the new version's dot, and stores it.
-//  3. While the local disk syncs, the version goes to the other two owners (replicate.go: applied,
-//     sendLegs). Their package replica/serve has it merged and synced, and then acknowledges it.
-//  4. The local sync and each acknowledgement are one vote (replicate.go: durable, answered).
-//  5. Write returns at the second vote (write.go: awaitQuorums). The third copy completes in the
-//     background, or becomes a hint.
+//  1. lookUpOwners finds the key's owners in its preference list.
+//  2. writeLocally has this node's replica run the command, mint the new version's dot, and store it.
+//  3. While the local disk syncs, sendToOwners sends the version to the other two owners. Their package
+//     replica/serve has it merged and synced, and then acknowledges it.
+//  4. The local sync and each acknowledgement are one vote, and awaitQuorums returns at the second. The third
+//     copy completes in the background, or becomes a hint.
+//
+// The other ways to write are made of the same steps:
+//
+//	leader.go     [Leader.Update]: a read-modify-write is a put at its slot's leader, after a quorum read
+//	onephase.go   [Leader.Commit]: a transaction of one slot; confirm.go keeps it whole until a second node has it
+//	prepare.go    [Leader.Prepare]: the first phase of two-phase commit, which replicates nothing
+//	twophase.go   [Quorums.Replicate]: its second phase, which is steps 3 and 4
 //
 // # Files
 //
@@ -22,19 +26,22 @@
 //
 //	tally.go, joint.go  counting votes, also while a slot changes owners
 //	poll.go             which nodes answer a read; read.go and ask.go ask them
-//	copies.go           which nodes store a write; write.go and replicate.go send it
-//	read_first.go       the quorum read before a read-modify-write
+//	group.go, copies.go which nodes store a write; replicate.go sends it, and await.go waits for W
+//	batch.go            the writes of one call; deltas.go merges their results, and frame.go encodes them
 //	read_node.go        reading one node, without a quorum
 //	large.go            reads of cells that are too large to be sent
 //	reroute.go          reading again when a read meets a change of owners
 //	unit.go             reading several keys of a slot at one moment
 //	repair.go           read repair; monotonic.go completes it for WATCH
-//	confirm.go          keeping a one-phase commit whole until a second node has it
-//	restamp.go          last-writer-wins despite clock skew
-//	resend.go           values for the replicas that a renewal has reached first
+//
+// Some writes need a stage before the put, or after it:
+//
+//	admission.go        backpressure from all owners
+//	read_first.go       the quorum read before a write; origin.go often saves it
 //	final_expiry.go     whether expired data can go at once
 //	second_site.go      the wait for a second site; sites.go ships and relays cells
-//	request.go          all that the package knows of forwarding and transactions
+//	restamp.go          last-writer-wins despite clock skew
+//	resend.go           values for the replicas that a renewal has reached first
 //
 // # The sloppy quorum
 //

@@ -3,6 +3,7 @@ package quorum
 import (
 	"math/bits"
 
+	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -32,12 +33,12 @@ func (d *readDriver) reportSloppyRead(g *readGroup) {
 	}
 }
 
-// awaitFollowers waits until the feed's followers have passed the batch's invalidations to
+// awaitFollowers waits until the feed's followers have passed the invalidations of some updates to
 // their clients. They confirm that only to the replica that has made a write, which the quorum
 // need not include.
-func (d *writeDriver) awaitFollowers() {
-	for n := range d.batch.Ops {
-		if heard := d.batch.Ops[n].Announced; heard != nil {
+func awaitFollowers(updates []replica.Update) {
+	for n := range updates {
+		if heard := updates[n].Announced; heard != nil {
 			<-heard
 		}
 	}

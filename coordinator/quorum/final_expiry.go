@@ -26,36 +26,39 @@ func (q *Quorums) MayDropExpired(key wire.Key) bool {
 }
 
 // confirmExpiries marks the keys with expired data of which the local replica has every write that the others have.
-func (d *writeDriver) confirmExpiries(ctx context.Context, v *route.View, writes []Write) {
+func (b *batch) confirmExpiries(ctx context.Context) {
+	v := &b.view
+	if b.q.ships(v.Ring) {
+		return
+	}
 	var queries []wire.Query
 	var states []int32 // of the queries
-	for _, pl := range d.places {
-		w, key := &writes[pl.write], d.keys.keys[pl.key].key
-		if !w.Mode.ReadsFirst() || d.ships ||
-			w.Mode != RemoveExpired && !d.q.MayDropExpired(key) || slices.Contains(states, pl.key) {
+	for _, op := range b.live {
+		key := op.Update.Key
+		if !op.NeedsLeader() || !op.RemovesExpired && !b.q.MayDropExpired(key) || slices.Contains(states, op.key) {
 			continue
 		}
 		p := v.Ring.Lookup(key.Slot)
-		if head, err := d.q.replica.Outline(key); err == nil && !p.Changing() && slices.Contains(p.Owners, d.q.router.Self()) {
-			queries, states = append(queries, wire.Query{Key: key, Digest: head.Digest(), Observed: head.Observed()}), append(states, pl.key)
+		if head, err := b.q.replica.Outline(key); err == nil && !p.Changing() && slices.Contains(p.Owners, b.q.router.Self()) {
+			queries, states = append(queries, wire.Query{Key: key, Digest: head.Digest(), Observed: head.Observed()}), append(states, op.key)
 		}
 	}
 	if len(queries) == 0 {
 		return
 	}
-	others := slices.DeleteFunc(v.Ring.Names(), func(name string) bool { return name == d.q.router.Self() })
-	if slices.ContainsFunc(others, func(name string) bool { return d.q.router.HealthIn(v, name, nil) != route.Healthy }) {
+	others := slices.DeleteFunc(v.Ring.Names(), func(name string) bool { return name == b.q.router.Self() })
+	if slices.ContainsFunc(others, func(name string) bool { return b.q.router.HealthIn(v, name, nil) != route.Healthy }) {
 		return
 	}
 	// The members get a small part of the write's time. Their calls keep its deadline, and so do not time out.
-	brief, cancel := context.WithDeadline(ctx, d.Deadline)
+	brief, cancel := context.WithDeadline(ctx, b.Deadline)
 	defer cancel()
-	defer time.AfterFunc(min(originWait, time.Until(d.Deadline)/4), cancel).Stop()
+	defer time.AfterFunc(min(originWait, time.Until(b.Deadline)/4), cancel).Stop()
 	all, asked := make([][]wire.Answer, len(others)), queries // capturing queries would cost every write an allocation
 	var reads errgroup.Group
 	for i, member := range others {
 		reads.Go(func() (err error) {
-			all[i], err = d.q.readNode(brief, member, asked, true)
+			all[i], err = b.q.readNode(brief, member, asked, true)
 			return err
 		})
 	}
@@ -66,6 +69,6 @@ func (d *writeDriver) confirmExpiries(ctx context.Context, v *route.View, writes
 		hasMore := func(answers []wire.Answer) bool {
 			return answers[i].Status != wire.Same && answers[i].Status != wire.Absent
 		}
-		d.states[u].expiryIsFinal = !slices.ContainsFunc(all, hasMore)
+		b.states[u].read.expiryIsFinal = !slices.ContainsFunc(all, hasMore)
 	}
 }

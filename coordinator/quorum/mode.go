@@ -1,9 +1,8 @@
 package quorum
 
-// Mode says what a [Write] needs besides being stored at W.
+// Mode says what a [Write] stores.
 type Mode uint8
 
-// These modes need no quorum read.
 const (
 	// Put is Dynamo's put, as in DPUT: the new version replaces those in its causal context, and
 	// becomes a sibling of the others.
@@ -14,31 +13,27 @@ const (
 	// Committed stores what is already decided, such as a cell of a committed transaction. It needs
 	// neither its slot's leadership nor its database's home.
 	Committed
-	// LocalRead is an OrderedRead of the local replica alone.
-	LocalRead
+	// ReadOnly stores nothing. It takes its place among the slot's writes, as a read in a transaction must.
+	ReadOnly
 )
 
-// These modes take the slot's leadership, read the key at R, and merge the result into the local
-// replica before the operation runs (read_first.go).
+// FirstRead says how a [Write]'s key is read, and merged into the local replica, before its operation
+// runs (read_first.go).
+type FirstRead uint8
+
 const (
-	// ReadModifyWrite writes what follows from the old value, as in INCR.
-	ReadModifyWrite Mode = LocalRead + 1 + iota
-	// Strict is a ReadModifyWrite that reads a strict quorum, whatever R is: a majority of the owners
-	// has to answer, and so has every healthy owner. The answers of fallbacks do not count.
-	Strict
-	// RemoveExpired is the ReadModifyWrite that removes a hash's expired fields (final_expiry.go).
-	RemoveExpired
-	// OrderedRead is a read that takes its place among the slot's writes, as in a transaction.
-	OrderedRead
-	// CheckWatch checks that a watched key is unchanged.
-	CheckWatch
+	// NoRead is for an operation that does not depend on the old value.
+	NoRead FirstRead = iota
+	// TryRead reads the key at R, but the write goes ahead if that fails. A SET of a number needs it, as the key
+	// may be a counter at other replicas. So does a write that publishes the event "new" unless its key exists
+	// (invariant: true events).
+	TryRead
+	// QuorumRead is for a read-modify-write such as INCR, which fails unless the key is read at R.
+	QuorumRead
+	// StrictRead is a QuorumRead of a strict quorum, whatever R is: a majority of the owners has to
+	// answer, and so has every healthy owner. The answers of fallbacks do not count.
+	StrictRead
 )
 
-// ReadsFirst reports whether the operation must not run unless its key has been read at R.
-func (m Mode) ReadsFirst() bool { return m >= ReadModifyWrite }
-
-// isRead reports whether the client has sent a read, whose errors must not speak of a write.
-func (m Mode) isRead() bool { return m == OrderedRead || m == LocalRead }
-
-// stores reports whether the operation may change its key.
-func (m Mode) stores() bool { return !m.isRead() && m != CheckWatch }
+// NeedsLeader reports whether the write is a read-modify-write, which has to go through [Leader].
+func (w *Write) NeedsLeader() bool { return w.Read >= QuorumRead }

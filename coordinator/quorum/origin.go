@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -35,23 +36,22 @@ func OriginCounts(p *ring.Preference, node string) bool {
 // coversOrigin reports whether the local replica has every write to a key that the origin had.
 // If so, it has every acknowledged write: at most one owner lacks such a write, so either the
 // origin or this node has it.
-func (d *writeDriver) coversOrigin(p *ring.Preference, u int) bool {
-	held := d.states[u].origin
-	if !held.Known && held.Leaf == 0 || !OriginCounts(p, d.origin) {
+func (q *Quorums) coversOrigin(p *ring.Preference, key wire.Key, origin string, held *command.OriginState) bool {
+	if !held.Known && held.Leaf == 0 || !OriginCounts(p, origin) {
 		return false
 	}
-	own, err := d.q.replica.Outline(d.keys.keys[u].key)
+	own, err := q.replica.Outline(key)
 	if err != nil {
 		return false
 	}
-	d.q.recent.add(own) // the origin holds it until it receives this write
+	q.recent.add(own) // the origin holds it until it receives this write
 	if !held.Known {
-		return held.Leaf == d.q.replica.LeafWith(d.keys.keys[u].key, own.Digest())
+		return held.Leaf == q.replica.LeafWith(key, own.Digest())
 	}
 	if len(held.Seen) > 0 && len(held.Seen.Without(own.Observed())) == 0 {
 		return true
 	}
-	return own.Digest() == held.Digest || d.q.recent.isCovered(held.Digest, own)
+	return own.Digest() == held.Digest || q.recent.isCovered(held.Digest, own)
 }
 
 const (
@@ -94,9 +94,9 @@ const originWait = 100 * time.Millisecond
 
 // awaitedOrigin returns the origin's position, as a set. The set is empty if the origin is no
 // current owner or is degraded, or if W is 1.
-func (d *writeDriver) awaitedOrigin(owners []string, need int) uint64 {
-	i := slices.Index(owners, d.origin)
-	if i < 0 || need < 2 || d.q.router.IsDegraded(d.origin) {
+func (q *Quorums) awaitedOrigin(origin string, owners []string, need int) uint64 {
+	i := slices.Index(owners, origin)
+	if i < 0 || need < 2 || q.router.IsDegraded(origin) {
 		return 0
 	}
 	return bit(i + 1)
@@ -105,37 +105,37 @@ func (d *writeDriver) awaitedOrigin(owners []string, need int) uint64 {
 // awaitCounters has a group wait briefly for all owners if one of its keys becomes a counter.
 // The next SET of the key may run at any owner, and replaces the increments only if that owner
 // knows that there are some.
-func (d *writeDriver) awaitCounters(g *writeGroup, cells []wire.KeyedCell) {
-	if g.tally.need < 2 || !slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool { return kc.Cell.HasFirstIncrement() }) {
+func (q *Quorums) awaitCounters(g *writeGroup) {
+	if g.tally.need < 2 || !slices.ContainsFunc(g.cells, func(kc wire.KeyedCell) bool { return kc.Cell.HasFirstIncrement() }) {
 		return
 	}
 	for pos := range g.legs {
-		if l := &g.legs[pos]; pos > 0 && l.owner != "" && !l.hint && !l.covered && d.q.router.Health(l.node) > route.Degraded {
+		if l := &g.legs[pos]; pos > 0 && l.owner != "" && !l.hint && !l.covered && q.router.Health(l.node) > route.Degraded {
 			g.awaited |= bit(pos)
 		}
 	}
 }
 
 // limitExtraWait ends the wait for copies beyond the quorum once its time is over. It returns
-// when to call it again, at the latest at next. d.Mu is held.
-func (d *writeDriver) limitExtraWait(now, next time.Time) time.Time {
-	if d.stage == queued {
+// when to call it again, at the latest at next. r.Mu is held.
+func (r *replication) limitExtraWait(now, next time.Time) time.Time {
+	if r.stage == queued {
 		return route.Earlier(next, now.Add(originWait))
 	}
 	awaited := uint64(0)
-	for g := range d.groups {
-		awaited |= d.groups[g].awaited
+	for g := range r.groups {
+		awaited |= r.groups[g].awaited
 	}
 	if awaited == 0 {
 		return next
 	}
-	end := d.appliedAt.Add(min(originWait, d.Deadline.Sub(d.appliedAt)/2))
+	end := r.appliedAt.Add(min(originWait, r.Deadline.Sub(r.appliedAt)/2))
 	if now.Before(end) {
 		return route.Earlier(next, end)
 	}
-	for g := range d.groups {
-		d.groups[g].awaited = 0
-		d.decideGroup(g)
+	for g := range r.groups {
+		r.groups[g].awaited = 0
+		r.decideGroup(g)
 	}
 	return next
 }

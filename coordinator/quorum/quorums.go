@@ -20,24 +20,23 @@ import (
 // Options configure Quorums.
 type Options struct {
 	Feed   Feed         // nil: no node follows this one's changes
+	Locks  SlotLocks    // required
 	Logger *slog.Logger // required
 	// Panics contains a panic while a write is planned; nil: it ends the process.
 	Panics *panics.Guard
 }
 
-// Quorums runs this node's quorum reads and writes. Its methods may be called from any goroutine
-// once Attach has returned. Stale replicas are repaired only while Run runs.
+// Quorums runs this node's quorum reads and writes. Its methods may be called from any goroutine.
+// Stale replicas are repaired only while Run runs.
 type Quorums struct {
 	Counters Counters
 
-	opts       Options
-	log        *slog.Logger
-	router     *route.Router
-	peers      route.Peers
-	replica    *replica.Replica
-	leadership Leadership
-	locks      SlotLocks
-	link       Link // nil: there are no other sites
+	opts    Options
+	log     *slog.Logger
+	router  *route.Router
+	peers   route.Peers
+	replica *replica.Replica
+	link    Link // nil: there are no other sites
 
 	writesInFlight InFlight
 	waited, waits  atomic.Int64 // see TakeWriteWaits
@@ -48,7 +47,7 @@ type Quorums struct {
 
 	// The pools of drivers are not global, because a driver's timer and channel belong to the
 	// synctest bubble of one test.
-	readers, writers sync.Pool
+	readers, batches, commits sync.Pool
 }
 
 // New returns the Quorums of the node that has the replica r.
@@ -57,14 +56,8 @@ func New(opts Options, router *route.Router, r *replica.Replica) *Quorums {
 	q.writesInFlight.Init()
 	q.repairs.init(&q.Counters)
 	q.resends.ready = make(chan struct{}, 1)
-	q.readers.New, q.writers.New = q.newReader, q.newWriter
+	q.readers.New, q.batches.New, q.commits.New = q.newReader, q.makeBatch, q.makeCommit
 	return q
-}
-
-// Attach connects writes to the transaction layer, which is built on top of Quorums and so cannot
-// be an argument of New. It must be called before the first write.
-func (q *Quorums) Attach(leadership Leadership, locks SlotLocks) {
-	q.leadership, q.locks = leadership, locks
 }
 
 // Run does the background work until ctx ends: read repair, and sending stalled transactions again.
@@ -126,14 +119,12 @@ type Read struct {
 
 // Write is one operation to be stored at W.
 type Write struct {
-	Update       replica.Update // its key and closures are used until Quorums.Write returns
+	Update       replica.Update // its key and closures are used until the write has its outcome
 	route.Quorum                // capped by the preference list's width
 	Mode         Mode
-	// SetsNumber: the write sets a number. Its key is read first in any mode, as it may be a counter
-	// at other replicas.
-	SetsNumber bool
-	// AnnouncesNew: the write publishes the event "new" unless its key exists, so that is read first too.
-	AnnouncesNew bool
+	Read         FirstRead
+	// RemovesExpired marks the read-modify-write that removes a hash's expired fields (final_expiry.go).
+	RemovesExpired bool
 	// Seen is the causal context that the client has sent, if any. If the local replica lacks a
 	// part of it, the key is read first too: the replica may lack more that the write has to
 	// remove.
@@ -144,9 +135,6 @@ type Write struct {
 	// OriginState is what the origin held of the key. It counts as the origin's answer if the
 	// key is read first (origin.go).
 	OriginState command.OriginState
-	// InTxn marks the writes of a transaction. Those on one slot are next to each other in the
-	// batch, and are applied atomically.
-	InTxn bool
 	// FillsCopy marks a step of the copy for which other writes to the slot are refused.
 	FillsCopy bool
 	Bytes     int // approximate size of what it carries

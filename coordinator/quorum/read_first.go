@@ -2,8 +2,10 @@ package quorum
 
 import (
 	"context"
+	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -11,54 +13,59 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// readFirst reads the keys of read-modify-writes at R before any of them runs, and merges into
-// the local replica what it lacks. A key that cannot be read at R, or merged, gets an error,
-// and nothing is stored for its read-modify-writes. Before any other write, a stand-in merges
-// its hints of the key, so that the write replaces them.
-func (d *writeDriver) readFirst(ctx context.Context, v *route.View) {
-	rd, behind := d.planReads(v)
-	if rd == nil && len(behind) == 0 {
-		return
-	}
-	// A quarter of the time is reserved for the write: NOQUORUM now is a better answer than
-	// UNCERTAIN later.
-	now := time.Now()
-	within := route.Limits{Deadline: d.Deadline.Add(-d.Deadline.Sub(now) / 4), Last: d.Last.Add(-d.Last.Sub(now) / 4)}
-	if rd == nil {
-		_ = d.q.catchUp(ctx, behind, now, within.Deadline, within.Deadline, false) // if this fails, the write becomes a sibling of the hints
-		return
-	}
-	rd.run(ctx, within)
-	rd.failIfLoading()
-	for n := range rd.items {
-		it := &rd.items[n]
-		if q, ok := it.err.(*route.NoQuorumError); ok {
-			it.err = &route.NoQuorumError{Op: "check", Need: q.Need, Got: q.Got, Unknown: q.Unknown}
-		}
-		d.states[it.tag].err, d.states[it.tag].diverged = it.err, it.diverged
-		if it.behind {
-			behind = append(behind, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
-		}
-	}
-	if err := d.q.catchUp(ctx, behind, rd.began, within.Deadline, within.Last, false); err != nil {
-		for n := range rd.items {
-			if it := &rd.items[n]; it.behind {
-				d.states[it.tag].err = err
-			}
-		}
-	}
-	rd.Leave()
+// firstRead is the read of one key before a batch's operations run.
+type firstRead struct {
+	planned bool
+	r       int      // 0: the key is not read
+	earlier int      // the R at which it was read before, under the same lock
+	strict  bool     // see StrictRead
+	fields  [][]byte // that its operations need to know; nil: all
+	origin  command.OriginState
+
+	diverged      bool  // the replicas have diverged, and only fields were compared
+	expiryIsFinal bool  // see confirmExpiries
+	err           error // why the key could not be read
 }
 
-// mustReadFirst reports whether a blind write has to read its key first after all. A write that
+// readFirst reads keys at R before any operation runs, as far as the operations need that, and merges into
+// the local replica what it lacks.
+func (b *batch) readFirst(ctx context.Context) {
+	b.planReads()
+	b.runReads(ctx)
+}
+
+// planReads decides at which R each key is read.
+func (b *batch) planReads() {
+	q := b.q
+	if len(b.writes) > 1 && q.replica.ReadsAreSlow() {
+		q.replica.Prefetch(WrittenKeys(b.writes))
+	}
+	for _, op := range b.live {
+		read, names := &b.states[op.key].read, op.Update.Projection.Names
+		switch {
+		case !read.planned:
+			read.planned, read.fields, read.origin = true, slices.Clip(names), op.OriginState
+		case read.fields != nil && names != nil:
+			read.fields = append(read.fields, names...)
+		default:
+			read.fields = nil
+		}
+		if !op.NeedsLeader() && !(b.groupOf(op.key).owner && (op.Read == TryRead || q.isBehind(op.Write))) {
+			continue
+		}
+		p := b.view.Ring.Lookup(op.Update.Key.Slot)
+		if read.r = max(read.r, q.router.ReadQuorum(op.R, p.Width)); op.Read == StrictRead {
+			read.r, read.strict = max(read.r, q.strictQuorum(&b.view, p)), true
+		}
+	}
+}
+
+// isBehind reports whether the local replica may lack what a write has to replace. A write that
 // replaces a counter must have seen all its increments, also those that have not reached this
-// node. Otherwise they would be added to the new value, or come back after a deletion. A write
-// of a number may replace a counter that this node does not know of. And the event "new" must
-// not name a key that only this replica lacks (invariant: true events). If the read finds no
-// quorum, the write goes ahead anyway.
-func (q *Quorums) mustReadFirst(w *Write) bool {
+// node. Otherwise they would be added to the new value, or come back after a deletion.
+func (q *Quorums) isBehind(w *Write) bool {
 	key := w.Update.Key
-	if w.SetsNumber || w.AnnouncesNew || q.replica.HasIncrements(key) {
+	if q.replica.HasIncrements(key) {
 		return true
 	}
 	if w.Seen == nil {
@@ -68,31 +75,79 @@ func (q *Quorums) mustReadFirst(w *Write) bool {
 	return err == nil && !head.HasObserved(w.Seen)
 }
 
-// planReads returns a driver for the keys that have to be read first (nil: there are none), and
-// the hints that a stand-in's blind writes have to replace.
-func (d *writeDriver) planReads(v *route.View) (rd *readDriver, kept []wire.KeyedCell) {
-	for u := range d.states {
-		k, r := &d.keys.keys[u], d.states[u].r
-		owner, p := d.groups[k.group].owner, v.Ring.Lookup(k.key.Slot)
-		if r > 0 {
-			d.q.reportWeakRead(k.key.Slot, r, p)
+// runReads runs the planned reads, and refuses the read-modify-writes of a key that cannot be read or merged.
+// An error that reroutes one write to another node applies to all writes of the key, so that they keep
+// their order.
+func (b *batch) runReads(ctx context.Context) {
+	rd, behind := b.newReader()
+	if rd == nil && len(behind) == 0 {
+		return
+	}
+	// A quarter of the time is reserved for the write: NOQUORUM now is a better answer than
+	// UNCERTAIN later.
+	now := time.Now()
+	within := route.Limits{Deadline: b.Deadline.Add(-b.Deadline.Sub(now) / 4), Last: b.Last.Add(-b.Last.Sub(now) / 4)}
+	if rd == nil {
+		_ = b.q.catchUp(ctx, behind, now, within.Deadline, within.Deadline, false) // if this fails, the write becomes a sibling of the hints
+		return
+	}
+	rd.run(ctx, within)
+	rd.failIfLoading()
+	for n := range rd.items {
+		it := &rd.items[n]
+		if q, ok := it.err.(*route.NoQuorumError); ok {
+			it.err = &route.NoQuorumError{Op: "check", Need: q.Need, Got: q.Got, Unknown: q.Unknown}
 		}
-		switch {
-		case owner && r == 0, owner && r == 1 && d.q.selfIsQuorum(p): // the local replica is enough
-		case r > 0 && d.lock != nil && d.lock.read[KeyIDOf(k.key)] >= r:
-		case owner && r == 2 && !d.states[u].strict && d.coversOrigin(p, u):
-		case r == 0:
-			kept = d.q.appendHinted(kept, k.key)
-		default:
-			if rd == nil {
-				rd = d.q.readers.Get().(*readDriver)
-				rd.beforeWrite, rd.origin = true, d.origin
-			}
-			rd.addKey(v, p, r, k.key, version.Projection{Names: d.states[u].fields}, u)
-			rd.items[len(rd.items)-1].strict = d.states[u].strict
+		b.states[it.tag].read.err, b.states[it.tag].read.diverged = it.err, it.diverged
+		if it.behind {
+			behind = append(behind, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
 		}
 	}
-	return rd, kept
+	if err := b.q.catchUp(ctx, behind, rd.began, within.Deadline, within.Last, false); err != nil {
+		for n := range rd.items {
+			if it := &rd.items[n]; it.behind {
+				b.states[it.tag].read.err = err
+			}
+		}
+	}
+	rd.Leave()
+	b.refuse(func(op *operation) error {
+		if err := b.states[op.key].read.err; err != nil && (op.NeedsLeader() || route.NotStarted(err)) {
+			return err
+		}
+		return nil
+	})
+}
+
+// newReader returns a driver for the keys that other nodes have to be asked for (nil: there are none). hinted
+// are the hints that a stand-in merges before its other writes, so that these replace them.
+func (b *batch) newReader() (rd *readDriver, hinted []wire.KeyedCell) {
+	q := b.q
+	for u := range b.states {
+		key, read, owner := b.keys.keys[u].key, &b.states[u].read, b.groupOf(int32(u)).owner
+		if !read.planned || read.r == 0 && owner {
+			continue
+		}
+		if read.r == 0 {
+			hinted = q.appendHinted(hinted, key)
+			continue
+		}
+		p := b.view.Ring.Lookup(key.Slot)
+		q.reportWeakRead(key.Slot, read.r, p)
+		switch {
+		case read.earlier >= read.r:
+		case owner && read.r == 1 && q.selfIsQuorum(p):
+		case owner && read.r == 2 && !read.strict && q.coversOrigin(p, key, b.origin, &read.origin):
+		default:
+			if rd == nil {
+				rd = q.readers.Get().(*readDriver)
+				rd.beforeWrite, rd.origin = true, b.origin
+			}
+			rd.addKey(&b.view, p, read.r, key, version.Projection{Names: read.fields}, u)
+			rd.items[len(rd.items)-1].strict = read.strict
+		}
+	}
+	return rd, hinted
 }
 
 // appendHinted appends a key's cell merged with this node's hints of it, if the hints add

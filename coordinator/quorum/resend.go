@@ -35,12 +35,14 @@ func (q *Quorums) resendValues(ctx context.Context, req Request, writes []Write,
 	delta := func(i int) wire.KeyedCell {
 		return wire.KeyedCell{Key: writes[i].Update.Key, Cell: writes[i].Update.Delta}
 	}
+	req.Shared = false // the writes are stored, so their clients cannot repeat them
 	for _, at := range renewalsWithoutValue(reports, len(writes), delta) {
 		if w := &writes[at]; w.Err == nil {
-			again := Write{Quorum: route.Quorum{W: w.W, TwoSites: w.TwoSites}, StandIn: true, Mode: Committed, Update: replica.Update{
+			again := []Write{{Quorum: route.Quorum{W: w.W, TwoSites: w.TwoSites}, StandIn: true, Mode: Committed, Update: replica.Update{
 				Key: w.Update.Key, Operation: resendOp{}, Frees: true, Projection: version.Projection{Head: true}, By: w.Update.By,
-			}}
-			q.writeAgain(ctx, req, writes, []int{at}, []Write{again})
+			}}}
+			q.Write(ctx, req, again)
+			q.noteRewrites(writes, []int{at}, again)
 		}
 	}
 }

@@ -19,36 +19,23 @@ import (
 // One restamp is enough: a write that shadows the restamped write is concurrent with it, and
 // either may win.
 
-// readSlotsTogether applies a rule for transactions: if one key of a slot needs a quorum read,
-// all keys of that slot are read. Otherwise only some keys would be restamped, and reads could
-// show a mix of this transaction and another one.
-func (d *writeDriver) readSlotsTogether(writes []Write) {
-	if !writes[0].InTxn {
-		return
-	}
-	most := map[uint16]int{}
-	for u := range d.states {
-		slot := d.keys.keys[u].key.Slot
-		most[slot] = max(most[slot], d.states[u].r)
-	}
-	for u := range d.states {
-		d.states[u].r = most[d.keys.keys[u].key.Slot]
-	}
+// restamps says how a batch's shadowed writes are stored again.
+type restamps struct {
+	write func(context.Context, Request, []Write)
+	// wholeSlots: the writes of a slot are a transaction, so all are restamped if one is shadowed.
+	wholeSlots bool
 }
 
 // blindWrite is a stored write that has not read its key first, and so may be shadowed.
 type blindWrite struct {
 	index int // the caller's
 	key   wire.Key
-	// withSlot: the write is restamped if any key of its slot is shadowed. That holds for the
-	// writes of a transaction.
-	withSlot bool
 }
 
 // findShadowed returns the indexes of the writes that replicas have reported as shadowed. It
 // also advances this node's clock past the shadowing writes, so that a restamp gets a later
 // timestamp.
-func (q *Quorums) findShadowed(writes []blindWrite, shadowed []wire.Shadowed) (again []int) {
+func (q *Quorums) findShadowed(writes []blindWrite, shadowed []wire.Shadowed, wholeSlots bool) (again []int) {
 	if len(writes) == 0 {
 		return nil
 	}
@@ -62,7 +49,7 @@ func (q *Quorums) findShadowed(writes []blindWrite, shadowed []wire.Shadowed) (a
 	}
 	for _, w := range writes {
 		latest := byKey[KeyIDOf(w.key)]
-		if w.withSlot {
+		if wholeSlots {
 			latest = bySlot[w.key.Slot]
 		}
 		if latest > 0 {
@@ -75,49 +62,54 @@ func (q *Quorums) findShadowed(writes []blindWrite, shadowed []wire.Shadowed) (a
 
 // blindWrites returns the arguments of findShadowed for a batch; nothing if no write is
 // shadowed.
-func (d *writeDriver) blindWrites(writes []Write) (blind []blindWrite, shadowed []wire.Shadowed) {
-	d.Mu.Lock()
-	defer d.Mu.Unlock()
-	if len(d.shadowed) == 0 {
+func (b *batch) blindWrites() (blind []blindWrite, shadowed []wire.Shadowed) {
+	b.Mu.Lock()
+	defer b.Mu.Unlock()
+	if len(b.shadowed) == 0 {
 		return nil, nil
 	}
-	for _, pl := range d.ops {
-		w, state := &writes[pl.write], &d.states[pl.key]
-		wasRead := state.r > 0 && state.err == nil // then the write has seen all that was acknowledged
-		if w.Mode == Overwrite && w.Err == nil && !wasRead {
-			blind = append(blind, blindWrite{pl.write, w.Update.Key, w.InTxn})
+	for _, op := range b.live {
+		read := &b.states[op.key].read
+		wasRead := read.r > 0 && read.err == nil // then the write has seen all that was acknowledged
+		if op.Mode == Overwrite && op.Err == nil && !wasRead {
+			blind = append(blind, blindWrite{op.index, op.Update.Key})
 		}
 	}
-	return blind, slices.Clone(d.shadowed)
+	return blind, slices.Clone(b.shadowed)
 }
 
-// restampWrites stores the writes with these indexes again, with the current timestamp. If a replica
+// restampWrites stores those of the blind writes that are shadowed again, with the current timestamp. If a replica
 // has increments that a write has missed, the keys are read first.
-func (q *Quorums) restampWrites(ctx context.Context, req *Request, writes []Write, indexes []int, shadowed []wire.Shadowed) {
-	readFirst := slices.ContainsFunc(shadowed, func(s wire.Shadowed) bool { return s.Time == wire.MissedIncrements })
+func (q *Quorums) restampWrites(ctx context.Context, req Request, writes []Write, blind []blindWrite, shadowed []wire.Shadowed, how restamps) {
+	indexes, read := q.findShadowed(blind, shadowed, how.wholeSlots), NoRead
+	if len(indexes) == 0 {
+		return
+	}
+	if slices.ContainsFunc(shadowed, func(s wire.Shadowed) bool { return s.Time == wire.MissedIncrements }) {
+		read = TryRead
+	}
 	again, times := make([]Write, len(indexes)), map[uint16]*hlc.Timestamp{}
 	for i, at := range indexes {
 		w, u := &writes[at], &writes[at].Update
 		op := &restampOp{dot: u.Dot}
-		if w.InTxn {
+		if how.wholeSlots {
 			if times[u.Key.Slot] == nil {
 				times[u.Key.Slot] = new(hlc.Timestamp)
 			}
 			op.time = times[u.Key.Slot]
 		}
 		// Only this node is sure to have the write, so it stands in if it has just handed the slot over.
-		again[i] = Write{Quorum: w.Quorum, SetsNumber: readFirst, StandIn: true, InTxn: w.InTxn, Bytes: w.Bytes, Update: replica.Update{
+		again[i] = Write{Quorum: w.Quorum, Read: read, StandIn: true, Bytes: w.Bytes, Update: replica.Update{
 			Key: u.Key, Operation: op, Bytes: u.Bytes, Frees: true, Projection: version.Projection{Head: true}, By: u.By,
 		}}
 	}
-	q.writeAgain(ctx, *req, writes, indexes, again)
+	req.Shared = false // the writes are stored, so their clients cannot repeat them
+	how.write(ctx, req, again)
+	q.noteRewrites(writes, indexes, again)
 }
 
-// writeAgain runs a further write for each of the stored writes with these indexes, which is uncertain
-// unless that succeeds.
-func (q *Quorums) writeAgain(ctx context.Context, req Request, writes []Write, indexes []int, again []Write) {
-	req.Shared = false // the writes are stored, so their clients cannot repeat them
-	q.Write(ctx, req, again)
+// noteRewrites makes the stored writes with these indexes uncertain, unless the further write for each has succeeded.
+func (q *Quorums) noteRewrites(writes []Write, indexes []int, again []Write) {
 	for i, at := range indexes {
 		w, err := &writes[at], again[i].Err
 		if uncertain := (*route.UncertainError)(nil); err != nil && !errors.As(err, &uncertain) {
@@ -139,10 +131,10 @@ func (q *Quorums) RestampRequests(cells []wire.KeyedCell, isBlind func(wire.Key)
 	seen := map[KeyID]bool{}
 	for i, kc := range slices.Backward(cells) { // only the last write to a key is shown
 		if id := KeyIDOf(kc.Key); !seen[id] && isBlind(kc.Key) {
-			seen[id], blind = true, append(blind, blindWrite{index: i, key: kc.Key, withSlot: true})
+			seen[id], blind = true, append(blind, blindWrite{index: i, key: kc.Key})
 		}
 	}
-	again := q.findShadowed(blind, shadowed)
+	again := q.findShadowed(blind, shadowed, true)
 	again = append(again, renewalsWithoutValue(shadowed, len(cells), func(i int) wire.KeyedCell { return cells[i] })...)
 	slices.SortFunc(again, func(i, j int) int { return cmp.Compare(cells[i].Key.Slot, cells[j].Key.Slot) }) // a slot's share a frame
 	now := q.replica.Timestamp()
@@ -174,11 +166,4 @@ func (r *restampOp) Run(tx *replica.CellTx) error {
 		*r.time = tx.Written().Time
 	}
 	return nil
-}
-
-// noteShadowed records the shadowed keys that an acknowledgement reports. d.Mu is held.
-func (d *writeDriver) noteShadowed(answer []byte) {
-	if others, err := wire.DecodeShadowed(answer); err == nil && !d.Gone {
-		d.shadowed = append(d.shadowed, others...)
-	}
 }

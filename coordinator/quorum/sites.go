@@ -41,41 +41,58 @@ type Shipment struct {
 // SetLink has writes sent to the other sites. It must be called before the first write.
 func (q *Quorums) SetLink(l Link) { q.link = l }
 
-// ship hands cells to the link, which keeps the slice. Their keys are copied.
-func (d *writeDriver) ship(cells []wire.KeyedCell, together bool) {
-	for i := range cells {
-		cells[i].Key.Key, cells[i].Base = bytes.Clone(cells[i].Key.Key), nil
+// ships reports whether writes under a ring go to other sites.
+func (q *Quorums) ships(r *ring.Ring) bool { return q.link != nil && r.HasOtherSites() }
+
+// ship hands a shipment to the link, which keeps its slice. The keys are copied. w is nil unless a client waits for it.
+func (q *Quorums) ship(s Shipment, w *siteWait) {
+	for i := range s.Cells {
+		s.Cells[i].Key.Key, s.Cells[i].Base = bytes.Clone(s.Cells[i].Key.Key), nil
 	}
-	if s := (Shipment{Cells: cells, Made: d.appliedAt, Together: together}); d.otherSite != nil {
-		d.q.link.Ship(d.otherSite.attach(s))
-	} else if len(cells) > 0 {
-		d.q.link.Ship(s)
+	if w != nil {
+		q.link.Ship(w.attach(s))
+	} else if len(s.Cells) > 0 {
+		q.link.Ship(s)
 	}
 }
 
-// shipBatch ships what the batch has written. It runs on a lane.
-func (d *writeDriver) shipBatch() {
-	cells := make([]wire.KeyedCell, 0, len(d.states))
-	for u := range d.states {
-		if cell := d.states[u].cell; cell != nil {
-			cells = append(cells, wire.KeyedCell{Key: d.keys.keys[u].key, Cell: cell})
+// shipToOtherSites ships what the batch has written, and notes what a second site must have. It runs on a lane.
+func (b *batch) shipToOtherSites() {
+	if slices.ContainsFunc(b.live, func(op operation) bool { return op.TwoSites && op.Mode != ReadOnly }) {
+		b.otherSite = newSiteWait(b.dependencies())
+	}
+	if !b.q.ships(b.view.Ring) {
+		return
+	}
+	cells := make([]wire.KeyedCell, 0, len(b.states))
+	for u := range b.states {
+		if cell := b.states[u].cell; cell != nil {
+			cells = append(cells, wire.KeyedCell{Key: b.keys.keys[u].key, Cell: cell})
 		}
 	}
-	if d.otherSite != nil {
-		d.otherSite.dependencies = d.dependencies()
-	}
-	d.ship(cells, false)
+	b.q.ship(Shipment{Cells: cells, Made: b.appliedAt}, b.otherSite)
 }
 
 // dependencies returns the state in which the batch has left the keys that a second site must have.
-func (d *writeDriver) dependencies() (all []Dependency) {
-	seen := make([]bool, len(d.states))
-	for n := len(d.batch.Ops) - 1; n >= 0; n-- {
-		if op, key := &d.batch.Ops[n], d.ops[n].key; d.states[key].twoSites && op.Next != nil && !seen[key] {
-			seen[key], all = true, append(all, Dependency{KeyedCell: wire.KeyedCell{Key: cloneKey(op.Key), Cell: op.Next.Stripped()}})
+func (b *batch) dependencies() (all []Dependency) {
+	wanted := make([]bool, len(b.states))
+	for _, op := range b.live {
+		wanted[op.key] = wanted[op.key] || op.TwoSites
+	}
+	for n := len(b.live) - 1; n >= 0; n-- {
+		if u, key := &b.updates.Ops[n], b.live[n].key; wanted[key] && u.Next != nil {
+			wanted[key], all = false, append(all, Dependency{KeyedCell: wire.KeyedCell{Key: cloneKey(u.Key), Cell: u.Next.Stripped()}})
 		}
 	}
 	return all
+}
+
+// noteWait counts the wait of one of this site's own writes, by which the link paces itself.
+func (q *Quorums) noteWait(r *ring.Ring, waited time.Duration) {
+	if q.ships(r) {
+		q.waited.Add(int64(waited))
+		q.waits.Add(1)
+	}
 }
 
 // TakeWriteWaits returns how long this site's own writes have waited for their quorums since the last call, and

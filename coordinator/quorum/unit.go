@@ -43,10 +43,10 @@ func (d *readDriver) rereadUnits(g *readGroup) {
 // waits for the rest. It never waits for a transaction that is still running.
 func (d *readDriver) rereadUnit(g *readGroup, slot uint16, from, to int) {
 	for late := false; !late; late = time.Now().After(d.Last) {
-		prepared := d.q.locks.PreparedWrites(slot) // first: a transaction that has left these is in the seqlock
+		prepared := d.q.opts.Locks.PreparedWrites(slot) // first: a transaction that has left these is in the seqlock
 		if d.q.replica.MayBeTorn(g.stamp) {
 			d.q.replica.ReadOnLane(slot, func() {
-				prepared = d.q.locks.PreparedWrites(slot)
+				prepared = d.q.opts.Locks.PreparedWrites(slot)
 				for at := from; at < to; at++ {
 					d.rereadItem(g, at)
 				}

@@ -31,8 +31,8 @@ const (
 	maxMessages = 4096
 )
 
-// lockState is the slot locks that this node has granted.
-type lockState struct {
+// Locks is the slot locks that this node has granted.
+type Locks struct {
 	messages atomic.Int32
 	held     atomic.Int32 // len(holders), readable without mu
 	copying  atomic.Int32 // how many holders refuse others with ErrCopying
@@ -50,7 +50,23 @@ type lockState struct {
 	rotated                   time.Time // when released was last emptied
 }
 
-// lockHolder is a transaction that holds locks on this node. lockState.mu guards its flags, its
+// AnyLocked implements [quorum.SlotLocks].
+func (t *Locks) AnyLocked() bool { return t.held.Load() > 0 }
+
+// PreparedWrites implements [quorum.SlotLocks].
+func (t *Locks) PreparedWrites(slot uint16) []wire.KeyedCell {
+	if !t.AnyLocked() {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if id, ok := t.table.Holder(slot); ok && t.holders[id] != nil {
+		return t.holders[id].writes
+	}
+	return nil
+}
+
+// lockHolder is a transaction that holds locks on this node. Locks.mu guards its flags, its
 // refusal, and changes of its writes.
 type lockHolder struct {
 	quorum.Lock
@@ -76,7 +92,7 @@ type lockHolder struct {
 // lockWait. If the result is Granted, the caller must call endPrepare. For msgLockFree it moves the slots
 // that are not free from the message to the response.
 func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHolder, locktable.State) {
-	t, woken := &p.locks, make(chan struct{}, 1)
+	t, woken := p.locks, make(chan struct{}, 1)
 	t.mu.Lock()
 	if t.isReleased(m.ID) || (t.draining || p.opts.Serving != nil && !p.opts.Serving()) && t.holders[m.ID] == nil {
 		t.mu.Unlock()
@@ -132,7 +148,7 @@ func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHol
 
 // refusalFor returns the error for a message that must not wait for its slots, such as BUSY
 // behind a long script; "": the message may wait.
-func (t *lockState) refusalFor(m *Message) string {
+func (t *Locks) refusalFor(m *Message) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, l := range t.holders {
@@ -161,7 +177,7 @@ func (p *Participant) renewLease(id wire.TxnID, refusal string) locktable.State 
 
 // expireLeases drops the waiters whose leases have expired, and resolves such lock holders.
 func (p *Participant) expireLeases() {
-	t := &p.locks
+	t := p.locks
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.checkScheduled = !t.closed && t.table.Len() > 0; !t.checkScheduled {
@@ -192,7 +208,7 @@ func (p *Participant) expireIfOrphaned(id wire.TxnID, l *lockHolder) {
 	if orphaned {
 		p.runBarrier(0)
 	}
-	t := &p.locks
+	t := p.locks
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if l.probing = false; orphaned && l.isIdle() {
@@ -210,7 +226,7 @@ func (p *Participant) releaseLocks(id wire.TxnID, l *lockHolder, inDoubt bool) {
 	if err := l.Close(inDoubt); err != nil {
 		p.log.Error("cannot start a new incarnation after aborting an in-doubt transaction", "err", err)
 	}
-	t := &p.locks
+	t := p.locks
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.holders[id] == l {
@@ -222,7 +238,7 @@ func (p *Participant) releaseLocks(id wire.TxnID, l *lockHolder, inDoubt bool) {
 }
 
 // release takes a transaction out of the lock table for good. t.mu is held.
-func (t *lockState) release(id wire.TxnID) {
+func (t *Locks) release(id wire.TxnID) {
 	if now := time.Now(); t.released == nil || now.Sub(t.rotated) > wire.MaxMessageAge {
 		t.released, t.releasedEarlier, t.rotated = map[wire.TxnID]bool{}, t.released, now
 	}
@@ -231,12 +247,12 @@ func (t *lockState) release(id wire.TxnID) {
 }
 
 // isReleased reports whether a transaction has ended here. t.mu is held.
-func (t *lockState) isReleased(id wire.TxnID) bool { return t.released[id] || t.releasedEarlier[id] }
+func (t *Locks) isReleased(id wire.TxnID) bool { return t.released[id] || t.releasedEarlier[id] }
 
 // drainLocks runs at shutdown. It grants no new locks, gives the holders one lease to finish,
 // and aborts the rest as in doubt.
 func (p *Participant) drainLocks() {
-	t := &p.locks
+	t := p.locks
 	t.mu.Lock()
 	t.draining = true
 	t.mu.Unlock()
@@ -258,25 +274,24 @@ func (p *Participant) drainLocks() {
 // ErrCopying refuses writes to a slot while a transaction copies a very large key in it.
 const ErrCopying = command.Fault("TRYAGAIN a very large key in the same hash slot is being renamed or copied: nothing was done")
 
-// isCopying reports whether writes to a slot are refused with ErrCopying. Such writes skip even
-// their quorum read: other owners may have the copy before this node has, and would be asked to
-// run the writes.
-func (t *lockState) isCopying(slot uint16) bool {
+// WriteRefusal implements [quorum.SlotLocks]. Writes that get ErrCopying skip even their quorum read: other
+// owners may have the copy before this node has, and would be asked to run the writes.
+func (t *Locks) WriteRefusal(slot uint16) error {
 	if t.copying.Load() == 0 {
-		return false
+		return nil
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, l := range t.holders {
 		if l.refusal == string(ErrCopying) && t.table.Holds(id, []uint16{slot}) {
-			return true
+			return ErrCopying
 		}
 	}
-	return false
+	return nil
 }
 
 // setRefusal sets the error for others who want l's slots. t.mu is held.
-func (t *lockState) setRefusal(l *lockHolder, refusal string) {
+func (t *Locks) setRefusal(l *lockHolder, refusal string) {
 	if l.refusal == string(ErrCopying) {
 		t.copying.Add(-1)
 	}

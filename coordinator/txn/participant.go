@@ -11,7 +11,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
@@ -37,7 +36,7 @@ type Participant struct {
 
 	host atomic.Pointer[ScriptHost]
 
-	locks   lockState
+	locks   *Locks
 	leading leaderState
 	commits quorum.InFlight // those that this node coordinates or resolves; a barrier waits for them
 
@@ -48,8 +47,8 @@ type Participant struct {
 }
 
 // NewParticipant returns the Participant of the node that has the replica r.
-func NewParticipant(opts ParticipantOptions, router *route.Router, quorums *quorum.Quorums, forwarder *forward.Forwarder, r *replica.Replica) *Participant {
-	p := &Participant{opts: opts, log: opts.Logger, router: router, quorums: quorums, forwarder: forwarder, peers: router.Peers(), replica: r}
+func NewParticipant(opts ParticipantOptions, locks *Locks, router *route.Router, quorums *quorum.Quorums, forwarder *forward.Forwarder, r *replica.Replica) *Participant {
+	p := &Participant{opts: opts, log: opts.Logger, locks: locks, router: router, quorums: quorums, forwarder: forwarder, peers: router.Peers(), replica: r}
 	p.recoverNow, p.recoveryStopped = make(chan chan struct{}), make(chan struct{})
 	p.commits.Init()
 	return p
@@ -75,35 +74,10 @@ func (p *Participant) spawn(job func()) {
 	}
 }
 
-// AnyLocked implements [quorum.SlotLocks].
-func (p *Participant) AnyLocked() bool { return p.locks.held.Load() > 0 }
-
-// PreparedWrites implements [quorum.SlotLocks].
-func (p *Participant) PreparedWrites(slot uint16) []wire.KeyedCell {
-	if !p.AnyLocked() {
-		return nil
-	}
-	t := &p.locks
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if id, ok := t.table.Holder(slot); ok && t.holders[id] != nil {
-		return t.holders[id].writes
-	}
-	return nil
-}
-
-// WriteRefusal implements [quorum.SlotLocks].
-func (p *Participant) WriteRefusal(slot uint16) error {
-	if p.locks.isCopying(slot) {
-		return ErrCopying
-	}
-	return nil
-}
-
 // ServeTxn handles a Message from another node. stale says that the message is older than
 // wire.MaxMessageAge. ServeTxn never blocks.
 func (p *Participant) ServeTxn(node string, body []byte, stale bool, from route.Answerer) {
-	t := &p.locks
+	t := p.locks
 	m, err := DecodeMessage(body)
 	if err == nil && !stale && m.Kind == msgLead { // also during shutdown, so that others can take over
 		p.grantLeadership(node, m, from)

@@ -123,7 +123,7 @@ func (p *Participant) endPrepare(id wire.TxnID, l *lockHolder) {
 // A sum other than 0 must match the WritesChecksum of the prepared writes. After a restart of
 // this node, a delayed duplicate may have prepared the commands again, with other results.
 func (p *Participant) CommitPrepared(id wire.TxnID, sum uint64, done func(Response)) {
-	t := &p.locks
+	t := p.locks
 	t.mu.Lock()
 	l := t.holders[id]
 	if l == nil || l.preparing || l.ending || sum != 0 && sum != WritesChecksum(l.writes) {
@@ -189,7 +189,7 @@ func WritesChecksum(cells []wire.KeyedCell) (sum uint64) {
 // then starts a new incarnation, so that it does not mint their dots again (invariant: unique
 // dots).
 func (p *Participant) abortPrepared(id wire.TxnID, inDoubt bool) {
-	t := &p.locks
+	t := p.locks
 	t.mu.Lock()
 	l := t.holders[id]
 	switch {

@@ -45,65 +45,87 @@ type Replicated struct {
 // skips admission control. Each other node gets its cells in one message, unless they are large.
 // dependencies are those of a transaction that waits for a second site.
 func (q *Quorums) Replicate(ctx context.Context, asked route.Quorum, prepared []Prepared, dependencies ...Dependency) Replicated {
-	return q.replicate(ctx, asked, prepared, dependencies, time.Now(), q.link != nil)
+	return q.replicate(ctx, asked, prepared, dependencies, time.Now(), true)
+}
+
+// commit is the replication of a two-phase commit.
+type commit struct {
+	replication
+	sorted []wire.KeyedCell // scratch for addPrepared
+	idle   chan struct{}    // closed once no message is under way any more
+}
+
+func (q *Quorums) makeCommit() any {
+	c := &commit{replication: replication{q: q}}
+	c.Init(c, &q.commits)
+	return c
+}
+
+// Reset drops all references to the cells, and keeps the commit's memory.
+func (c *commit) Reset() {
+	close(c.idle)
+	c.reset()
 }
 
 // replicate is Replicate for cells that were fresh at the time began. With ship, they go to the other sites too.
 func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []Prepared, dependencies []Dependency, began time.Time, ship bool) Replicated {
-	d := q.writers.Get().(*writeDriver)
-	defer d.Leave()
+	c := q.commits.Get().(*commit)
+	defer c.Leave()
 	defer q.writesInFlight.Begin().End()
 	idle := make(chan struct{})
-	d.origin, d.idle, d.stage, d.appliedAt, d.drains = "", idle, durable, began, asked.Drains
-	d.Limits = q.router.Bounds(ctx, route.Limits{}, d.appliedAt)
+	c.idle, c.stage, c.began, c.appliedAt, c.drains = idle, durable, began, began, asked.Drains
+	c.Limits = q.router.Bounds(ctx, route.Limits{}, c.appliedAt)
 
 	v, staged, extra := q.router.View(), false, time.Duration(0)
 	for i := range prepared {
-		d.addPrepared(&v, asked.W, &prepared[i])
+		c.addPrepared(&v, asked.W, &prepared[i])
 		staged = staged || q.replica.AnyStaged(prepared[i].Cells)
 		extra += wire.StoreTime(prepared[i].Cells)
 	}
-	legs := d.startCommit(extra)
+	legs := c.startCommit(extra)
 	if staged {
 		// A leader unlocks its slots once it has stored its copy. Writes that have waited for
 		// these locks must not reach the other owners while they are still staging the rows of
 		// the same collection.
 		for _, l := range legs {
-			l.deadline = d.Last
+			l.deadline = c.Last
 		}
-		d.sendCoalesced(legs)
-		d.awaitLegs(ctx, legs)
-		d.commitAtLeaders(prepared)
+		c.sendCoalesced(legs)
+		c.awaitLegs(ctx, legs)
+		c.commitAtLeaders(prepared)
 	} else {
-		d.commitAtLeaders(prepared)
-		d.sendCoalesced(legs)
+		c.commitAtLeaders(prepared)
+		c.sendCoalesced(legs)
 	}
+	var otherSite *siteWait
 	if asked.TwoSites {
-		d.otherSite = newSiteWait(dependencies)
+		otherSite = newSiteWait(dependencies)
 	}
-	if d.ships = ship && v.Ring.HasOtherSites(); d.ships {
+	if ship && q.ships(v.Ring) {
 		var cells []wire.KeyedCell
 		for i := range prepared {
 			cells = append(cells, prepared[i].Cells...)
 		}
-		d.ship(cells, true)
+		q.ship(Shipment{Cells: cells, Made: began, Together: true}, otherSite)
 	}
-	d.awaitQuorums(ctx, began)
-	ok := d.metAllQuorums()
+	if waited := c.awaitQuorums(ctx); ship {
+		q.noteWait(v.Ring, waited)
+	}
+	ok := c.metAllQuorums()
 	if !ok { // a lost leader decides that at once, but the other owners have yet to report their shadowed keys
-		d.awaitLegs(ctx, legs)
+		c.awaitLegs(ctx, legs)
 	}
 
-	d.Mu.Lock()
-	defer d.Mu.Unlock()
-	return Replicated{OK: ok, Shadowed: slices.Clone(d.shadowed), Idle: idle, otherSite: d.otherSite, until: began.Add(q.router.Timeout() + extra)}
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	return Replicated{OK: ok, Shadowed: slices.Clone(c.shadowed), Idle: idle, otherSite: otherSite, until: began.Add(q.router.Timeout() + extra)}
 }
 
-func (d *writeDriver) metAllQuorums() bool {
-	d.Mu.Lock()
-	defer d.Mu.Unlock()
-	for g := range d.groups {
-		if d.groups[g].tally.outcome() != quorumMet {
+func (c *commit) metAllQuorums() bool {
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	for g := range c.groups {
+		if c.groups[g].tally.outcome() != quorumMet {
 			return false
 		}
 	}
@@ -111,31 +133,31 @@ func (d *writeDriver) metAllQuorums() bool {
 }
 
 // addPrepared sorts one leader's cells into groups, those of a slot next to each other.
-func (d *writeDriver) addPrepared(v *route.View, w int, p *Prepared) {
-	leader := cmp.Or(p.Leader, d.q.router.Self())
-	d.cells = append(d.cells[:0], p.Cells...)
-	slices.SortStableFunc(d.cells, func(a, b wire.KeyedCell) int { return cmp.Compare(a.Key.Slot, b.Key.Slot) })
+func (c *commit) addPrepared(v *route.View, w int, p *Prepared) {
+	leader := cmp.Or(p.Leader, c.q.router.Self())
+	c.sorted = append(c.sorted[:0], p.Cells...)
+	slices.SortStableFunc(c.sorted, func(a, b wire.KeyedCell) int { return cmp.Compare(a.Key.Slot, b.Key.Slot) })
 	g := 0
-	for i, kc := range d.cells {
-		if i == 0 || kc.Key.Slot != d.cells[i-1].Key.Slot {
+	for i, kc := range c.sorted {
+		if i == 0 || kc.Key.Slot != c.sorted[i-1].Key.Slot {
 			pref := v.Ring.Lookup(kc.Key.Slot)
-			g = d.groupFor(v, pref, d.q.router.WriteQuorum(w, pref.Width), leader, slices.Contains(pref.Owners, leader))
+			g = c.groupFor(v, pref, c.q.router.WriteQuorum(w, pref.Width), leader, slices.Contains(pref.Owners, leader))
 			if !p.optional { // the next lock holder reads the leader's replica
-				d.groups[g].tally.required = bit(0)
+				c.groups[g].tally.required = bit(0)
 			}
 		}
-		d.groups[g].cells = append(d.groups[g].cells, kc)
+		c.groups[g].cells = append(c.groups[g].cells, kc)
 	}
-	clear(d.cells)
+	clear(c.sorted)
 }
 
 // startCommit encodes all groups, and returns their first legs. The nodes may take extra time to store
 // the cells.
-func (d *writeDriver) startCommit(extra time.Duration) []*writeLeg {
+func (c *commit) startCommit(extra time.Duration) []*writeLeg {
 	size := 0
-	for g := range d.groups {
-		group := &d.groups[g]
-		d.appendFrames(group, group.cells)
+	for g := range c.groups {
+		group := &c.groups[g]
+		group.encode(c.drains)
 		size += len(group.body)
 		group.legs[0].covered = true   // a hint cannot replace the leader's copy
 		if group.legs[0].owner == "" { // the ring has changed: the leader is not an owner, and covers for none
@@ -143,32 +165,32 @@ func (d *writeDriver) startCommit(extra time.Duration) []*writeLeg {
 		}
 	}
 	extra += 2 * route.TransferTime(size)
-	d.Mu.Lock()
-	defer d.Mu.Unlock()
-	d.open, d.Last = len(d.groups), d.Last.Add(extra)
-	d.Extend(extra)
-	for g := range d.groups {
-		d.startCopies(g, d.groups[g].cells, extra)
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	c.open, c.Last = len(c.groups), c.Last.Add(extra)
+	c.Extend(extra)
+	for g := range c.groups {
+		c.startCopies(g, extra)
 	}
-	return slices.Clone(d.legs)
+	return slices.Clone(c.legs)
 }
 
 // commitAtLeaders has each leader store its copy, and counts its answer in all of its groups.
-func (d *writeDriver) commitAtLeaders(prepared []Prepared) {
+func (c *commit) commitAtLeaders(prepared []Prepared) {
 	for _, p := range prepared {
-		leader := cmp.Or(p.Leader, d.q.router.Self())
-		d.Hold()
+		leader := cmp.Or(p.Leader, c.q.router.Self())
+		c.Hold()
 		p.Commit(func(err error) {
-			defer d.Release()
+			defer c.Release()
 			if err == nil {
-				d.q.router.WriteWindow(leader).NoteProgress(time.Now())
+				c.q.router.WriteWindow(leader).NoteProgress(time.Now())
 			}
-			d.Mu.Lock()
-			defer d.Mu.Unlock()
-			for g := range d.groups {
-				if group := &d.groups[g]; group.legs[0].node == leader {
+			c.Mu.Lock()
+			defer c.Mu.Unlock()
+			for g := range c.groups {
+				if group := &c.groups[g]; group.legs[0].node == leader {
 					group.tally.recordAnswer(0, err == nil)
-					d.decideGroup(g)
+					c.decideGroup(g)
 				}
 			}
 		})
@@ -177,25 +199,25 @@ func (d *writeDriver) commitAtLeaders(prepared []Prepared) {
 
 // sendCoalesced is sendLegs, but legs to one node share a message as far as their size allows. It
 // reorders legs.
-func (d *writeDriver) sendCoalesced(legs []*writeLeg) {
-	router := d.q.router
+func (c *commit) sendCoalesced(legs []*writeLeg) {
+	router := c.q.router
 	slices.SortStableFunc(legs, func(a, b *writeLeg) int {
 		// This node, "", comes last, as its replica may block. Hints are kept apart from other copies.
 		return cmp.Or(cmp.Compare(router.PeerName(b.node), router.PeerName(a.node)), cmp.Compare(a.kind(), b.kind()))
 	})
 	for len(legs) > 0 {
-		some := legs[:d.legsInMessage(legs)]
+		some := legs[:c.legsInMessage(legs)]
 		legs = legs[len(some):]
 		switch {
 		case some[0].node == router.Self():
-			d.holdFor(some)
-			d.applyLocally(some)
+			c.holdFor(some)
+			c.applyLocally(some)
 		case len(some) == 1:
-			d.sendLegs(some)
+			c.sendLegs(some)
 		default:
-			d.holdFor(some)
-			body := d.appendApply(nil, d.cellsOf(some))
-			d.q.peers.Call(some[0].node, peer.Foreground, peer.KindApply, body, some[0].deadline, func(r peer.Reply) { answerAll(some, r) })
+			c.holdFor(some)
+			body := appendApply(nil, c.cellsOf(some), c.drains)
+			c.q.peers.Call(some[0].node, peer.Foreground, peer.KindApply, body, some[0].deadline, func(r peer.Reply) { answerAll(some, r) })
 		}
 	}
 }
@@ -205,9 +227,9 @@ const maxSharingBytes = 64 << 20
 
 // legsInMessage returns how many legs, from the first on, share a message. A hint never does: it is for
 // one owner.
-func (d *writeDriver) legsInMessage(legs []*writeLeg) (n int) {
+func (c *commit) legsInMessage(legs []*writeLeg) (n int) {
 	for size := 0; n < len(legs) && size < route.SoftFrameBytes; n++ {
-		l, group := legs[n], &d.groups[legs[n].group]
+		l, group := legs[n], &c.groups[legs[n].group]
 		if l.node != legs[0].node || l.kind() == peer.KindHint || len(group.frames) > 1 || len(group.body) > maxSharingBytes {
 			break
 		}
@@ -216,55 +238,55 @@ func (d *writeDriver) legsInMessage(legs []*writeLeg) (n int) {
 	return max(n, 1)
 }
 
-func (d *writeDriver) holdFor(legs []*writeLeg) {
+func (c *commit) holdFor(legs []*writeLeg) {
 	for range legs {
-		d.Hold()
+		c.Hold()
 	}
 }
 
-func (d *writeDriver) cellsOf(legs []*writeLeg) (cells []wire.KeyedCell) {
+// awaitLegs waits until the nodes of legs have answered or are down, or the time is over. The
+// time limits of the request then begin anew.
+func (c *commit) awaitLegs(ctx context.Context, legs []*writeLeg) {
+	isOpen := func(l *writeLeg) bool {
+		c.Mu.Lock()
+		open := l.unanswered > 0
+		c.Mu.Unlock()
+		return open && c.q.router.Health(l.node) != route.Unreachable
+	}
+	for slices.ContainsFunc(legs, isOpen) && time.Now().Before(c.Last) && ctx.Err() == nil {
+		c.Sleep(ctx, time.Now().Add(route.PollInterval))
+	}
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	waited := time.Since(c.appliedAt)
+	c.Deadline, c.Last = c.Deadline.Add(waited), c.Last.Add(waited)
+}
+
+func (r *replication) cellsOf(legs []*writeLeg) (cells []wire.KeyedCell) {
 	for _, l := range legs {
-		cells = append(cells, d.groups[l.group].cells...)
+		cells = append(cells, r.groups[l.group].cells...)
 	}
 	return cells
 }
 
 // answerAll gives legs the answer to the message that they have shared.
-func answerAll(legs []*writeLeg, r peer.Reply) {
+func answerAll(legs []*writeLeg, reply peer.Reply) {
 	for _, l := range legs {
-		l.answered(r)
-		r.Body = nil // its shadowed keys are noted once
+		l.answered(reply)
+		reply.Body = nil // its shadowed keys are noted once
 	}
 }
 
 // applyLocally stores this node's own copy of cells that another leader has made. legs are one hint, or
 // any number of other copies, and the driver is held for each.
-func (d *writeDriver) applyLocally(legs []*writeLeg) {
-	b := &replica.ApplyBatch{Cells: d.cellsOf(legs)}
-	if d.drains {
+func (r *replication) applyLocally(legs []*writeLeg) {
+	b := &replica.ApplyBatch{Cells: r.cellsOf(legs)}
+	if r.drains {
 		b.Purpose = storage.Drain
 	}
 	if l := legs[0]; l.kind() == peer.KindHint {
 		b.For, b.IgnoreHintLimit = l.owner, l.force
 	}
 	b.Done = func(err error) { answerAll(legs, peer.Reply{Body: wire.AppendApplied(nil, 0, b.Shadowed), Err: err}) }
-	d.q.replica.Apply(b)
-}
-
-// awaitLegs waits until the nodes of legs have answered or are down, or the time is over. The
-// time limits of the request then begin anew.
-func (d *writeDriver) awaitLegs(ctx context.Context, legs []*writeLeg) {
-	isOpen := func(l *writeLeg) bool {
-		d.Mu.Lock()
-		open := l.unanswered > 0
-		d.Mu.Unlock()
-		return open && d.q.router.Health(l.node) != route.Unreachable
-	}
-	for slices.ContainsFunc(legs, isOpen) && time.Now().Before(d.Last) && ctx.Err() == nil {
-		d.Sleep(ctx, time.Now().Add(route.PollInterval))
-	}
-	d.Mu.Lock()
-	defer d.Mu.Unlock()
-	waited := time.Since(d.appliedAt)
-	d.Deadline, d.Last = d.Deadline.Add(waited), d.Last.Add(waited)
+	r.q.replica.Apply(b)
 }

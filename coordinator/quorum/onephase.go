@@ -1,0 +1,89 @@
+package quorum
+
+import (
+	"context"
+	"sync"
+
+	"github.com/dynaring/dynaring/replica/panics"
+)
+
+// Commit is [Quorums.Write] for transactions of one slot each: a one-phase commit. The writes of a slot are
+// next to each other, and are applied atomically.
+func (l *Leader) Commit(ctx context.Context, req Request, writes []Write) {
+	defer panics.Escalate()
+	if l.spansLanes(writes) {
+		l.commitByLane(ctx, req, writes)
+		return
+	}
+	b := l.q.admit(ctx, req, writes)
+	l.lead(b, func(w *Write) bool { return w.Mode != Committed }, func() {
+		b.put(ctx, func() {
+			b.planReads()
+			b.readSlots(ctx)
+			trackConfirmation(b)
+		})
+	})
+	b.finish(ctx, restamps{write: l.Commit, wholeSlots: true})
+}
+
+// readSlots runs the planned reads of transactions, for which a slot is the unit.
+//
+// If one key of a slot is read, all are. Otherwise only some keys would be restamped, and reads could show a
+// mix of this transaction and another one. And if one write of a slot is refused, all are.
+func (b *batch) readSlots(ctx context.Context) {
+	most := map[uint16]int{}
+	for u := range b.states {
+		slot := b.keys.keys[u].key.Slot
+		most[slot] = max(most[slot], b.states[u].read.r)
+	}
+	for u := range b.states {
+		b.states[u].read.r = most[b.keys.keys[u].key.Slot]
+	}
+	b.runReads(ctx)
+	failed := map[uint16]error{}
+	for i := range b.writes {
+		if w := &b.writes[i]; w.Err != nil {
+			failed[w.Update.Key.Slot] = w.Err
+		}
+	}
+	b.refuse(func(op *operation) error { return failed[op.Update.Key.Slot] })
+	b.confirmExpiries(ctx)
+}
+
+// spansLanes reports whether writes are on several of the replica's lanes.
+func (l *Leader) spansLanes(writes []Write) bool {
+	if len(writes) < 2 {
+		return false
+	}
+	first := l.q.replica.LaneOf(writes[0].Update.Key.Slot)
+	for i := range writes {
+		if l.q.replica.LaneOf(writes[i].Update.Key.Slot) != first {
+			return true
+		}
+	}
+	return false
+}
+
+// commitByLane runs each lane's writes as a batch of their own. A batch is sent once its last lane has
+// applied it, so later writes on a faster lane would overtake a transaction that they build on.
+func (l *Leader) commitByLane(ctx context.Context, req Request, writes []Write) {
+	byLane := map[int][]int{}
+	for i := range writes {
+		lane := l.q.replica.LaneOf(writes[i].Update.Key.Slot)
+		byLane[lane] = append(byLane[lane], i)
+	}
+	var batches sync.WaitGroup
+	for _, indexes := range byLane {
+		batches.Go(func() {
+			some := make([]Write, len(indexes))
+			for n, i := range indexes {
+				some[n] = writes[i]
+			}
+			l.Commit(ctx, req, some)
+			for n, i := range indexes {
+				writes[i] = some[n]
+			}
+		})
+	}
+	batches.Wait()
+}
