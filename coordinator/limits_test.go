@@ -39,7 +39,7 @@ func TestLongTransactionIsAllOrNothing(t *testing.T) {
 	}{
 		"two-phase commit":           {commands: long},
 		"one slot, over the limit":   {maxBytes: 1 << 10, commands: long, refused: true},
-		"two slots, in the fallback": {maxBytes: 1 << 10, commands: append([]string{"INCR other"}, long...)},
+		"two slots, in a per-slot commit": {maxBytes: 1 << 10, commands: append([]string{"INCR other"}, long...)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 4, Options{MaxTxnBytes: c.maxBytes}, func(r *rig) {
@@ -96,8 +96,8 @@ func TestLargeOneSlotTransactionHasARecord(t *testing.T) {
 	})
 }
 
-// In the fallback, a slot's later commands do not run once its earlier ones are in doubt.
-func TestFallbackStopsAfterAFailure(t *testing.T) {
+// In a per-slot commit, a slot's later commands do not run once its earlier ones are in doubt.
+func TestPerSlotCommitStopsAfterAFailure(t *testing.T) {
 	testenv.Medium(t)
 	bubble(t, 3, Options{MaxTxnBytes: 1 << 10}, func(r *rig) {
 		run := r.transactions()

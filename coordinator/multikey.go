@@ -14,10 +14,10 @@ import (
 //
 // If a command's keys are in one slot, the slot's leader runs the whole command. Otherwise this node
 // composes it of single-key commands: it reads the keys, computes the result, and writes the changes,
-// all in one transaction. In the engine's fallback the same steps run without locks, and then their
+// all in one transaction. In a per-slot commit the same steps run without locks, and then their
 // order is what keeps data from being lost.
 
-// maxCreateRaces bounds how often a command starts again in the fallback, because another client has
+// maxCreateRaces bounds how often a command starts again in a per-slot commit, because another client has
 // created a key that the command had found missing.
 const maxCreateRaces = 100
 
@@ -63,7 +63,7 @@ func (m *multiKey) run() (reply command.Reply, err error) {
 	if !writes || m.cmd.ComposesOneWrite || p.txn != nil {
 		return m.compose()
 	}
-	return m.transact(txn.Options{AllowSplit: true})
+	return m.transact(txn.Options{AllowPerSlot: true})
 }
 
 // RunUndivided implements [command.Steps].

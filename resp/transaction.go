@@ -82,7 +82,7 @@ func failedSteps(commands []dispatch.Invocation, err error) []step {
 
 // commit runs commands as one transaction, and returns them as steps that are still to be answered.
 func (b *batch) commit(commands []dispatch.Invocation, watched []txn.Watched) (steps []step, err error) {
-	o := txn.Options{Watch: watched, AllowSplit: true, Held: budget.PerQueued * len(commands)}
+	o := txn.Options{Watch: watched, AllowPerSlot: true, Held: budget.PerQueued * len(commands)}
 	if len(commands) > maxPlannedCalls || slices.ContainsFunc(commands, needsEarlierReplies) { // else the only Exec names all slots
 		o.Slots = slotsOf(commands)
 	}
@@ -137,7 +137,7 @@ func (b *batch) execute(t *txn.Txn, commands []dispatch.Invocation, execLast fun
 	steps = make([]step, 0, len(commands))
 	var replies replyTally
 	for i, c := range commands {
-		if len(b.Keys.Calls) >= maxPlannedCalls && t.IsAtomic() { // in the fallback each batch would commit by itself
+		if len(b.Keys.Calls) >= maxPlannedCalls && t.IsAtomic() { // in a per-slot commit each batch would commit by itself
 			if steps, err = b.executePlanned(steps, t.Exec); err != nil {
 				return nil, err
 			}

@@ -62,7 +62,7 @@ func (t *twoPhase) Commit(ctx context.Context, e Effects) error {
 func (t *twoPhase) checkRecoverable(cells []wire.KeyedCell) error {
 	const perWrite = budget.PerCall + budget.PerKey
 	limit := t.m.replica.RequestMemory
-	if !t.opts.AllowSplit || limit.Allows(perWrite*len(cells)) {
+	if !t.opts.AllowPerSlot || limit.Allows(perWrite*len(cells)) {
 		return nil
 	}
 	inSlot, most := map[uint16]int{}, 0

@@ -17,7 +17,7 @@
 //	commit.go      second phase: commit record, commit at the leaders, replication
 //	merge.go       group commit: one two-phase commit for the transactions that wait at this node
 //	units.go       MSET and DEL of one slot, which survive the death of their leader
-//	fallback.go    a one-phase commit for each slot, for what is too large
+//	perslot.go     a one-phase commit for each slot, for what is too large
 //	bulkcopy.go    RENAME and COPY of very large collections
 //
 // A participant is a node that leads one of the slots, or holds the commit record ([Participant]):

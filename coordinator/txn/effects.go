@@ -75,7 +75,7 @@ func (t *Txn) noteCalls(calls []*command.Call) {
 			e.flags |= removes
 		}
 		if c.Grows() && !e.has(grows) {
-			if e.flags |= grows; e.has(removes) && !t.IsMerged() && !t.split && t.opts.Env.Upgraded(peer.VersionDrains) {
+			if e.flags |= grows; e.has(removes) && !t.IsMerged() && !t.perSlot && t.opts.Env.Upgraded(peer.VersionDrains) {
 				e.flags |= drains
 			}
 		}

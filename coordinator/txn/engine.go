@@ -85,10 +85,10 @@ type Options struct {
 	Slots []uint16
 	// Watch aborts the transaction with [command.ErrChanged] if one of the keys has changed.
 	Watch []Watched
-	// AllowSplit lets a transaction that is too large for two-phase commit commit slot by slot.
+	// AllowPerSlot lets a transaction that is too large for two-phase commit commit slot by slot.
 	// Without it, Run fails with ErrTooLarge.
-	AllowSplit bool
-	// Indivisible lets a transaction that can never be split write as much as a commit record can hold.
+	AllowPerSlot bool
+	// Indivisible lets a transaction that can never be divided write as much as a commit record can hold.
 	Indivisible bool
 	// Busy says when other writers stop waiting for the transaction's locks.
 	Busy BusyPolicy
@@ -171,8 +171,8 @@ func (t *Txn) run(body func(*Txn) error) error {
 		switch err := t.attempt(body); {
 		case t.opts.Guest != nil && (err != ErrRetry || t.opts.Guest.dirty):
 			return err
-		case t.needsFallback(err):
-			t.split = true
+		case t.needsPerSlot(err):
+			t.perSlot = true
 		case err == errNotShipped || err == errShippedSlot:
 			t.failures.shipAttempts = maxShipAttempts
 		case err != ErrRetry:
@@ -188,10 +188,10 @@ func (t *Txn) run(body func(*Txn) error) error {
 	}
 }
 
-// needsFallback reports whether a transaction whose attempt has failed is to commit slot by slot.
-// Only its size is a reason: the fallback has no commit record.
-func (t *Txn) needsFallback(err error) bool {
-	return err == ErrTooLarge && !t.split && (t.opts.AllowSplit || t.oneSlot)
+// needsPerSlot reports whether a transaction whose attempt has failed is to commit slot by slot.
+// Only its size is a reason: a per-slot commit has no commit record.
+func (t *Txn) needsPerSlot(err error) bool {
+	return err == ErrTooLarge && !t.perSlot && (t.opts.AllowPerSlot || t.oneSlot)
 }
 
 // attempt runs body and commits, once. It leaves no lock behind, not even if body panics.

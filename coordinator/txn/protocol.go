@@ -18,7 +18,7 @@ const (
 	plainWrite  protocol = iota // as outside a transaction, at any owner
 	inOnePhase                  // in one step of the slot leader's lane (onephase.go)
 	inTwoPhases                 // under slot locks (twophase.go)
-	slotBySlot                  // one phase for each slot, and not atomically (fallback.go)
+	slotBySlot                  // one phase for each slot, and not atomically (perslot.go)
 	refused                     // none would be atomic
 )
 
@@ -64,10 +64,10 @@ func chooseProtocol(s shape) protocol {
 // shapeOf returns the shape of a transaction's only calls. all are these calls behind the checks of the watched keys.
 func (t *Txn) shapeOf(all []*command.Call, calls []command.Call) shape {
 	if slices.ContainsFunc(all, func(c *command.Call) bool { return c.Key.Slot != all[0].Key.Slot }) {
-		return shape{tooLarge: t.split}
+		return shape{tooLarge: t.perSlot}
 	}
 	return shape{
-		oneSlot: true, tooLarge: t.split, tooManyCalls: len(all) > maxSlotCalls,
+		oneSlot: true, tooLarge: t.perSlot, tooManyCalls: len(all) > maxSlotCalls,
 		plain:          len(all) == 1 && all[0].Class == command.Blind || !slices.ContainsFunc(all, func(c *command.Call) bool { return !c.Local }),
 		bulky:          writesMuch(calls) || slices.ContainsFunc(all, t.copiesBulk),
 		watchesSeveral: len(t.opts.Watch) > 0 && !writesOneValue(calls),

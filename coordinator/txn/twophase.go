@@ -31,7 +31,7 @@ const (
 	MaxBytesLimit = 64 << 20
 	// maxCopiedBytes is the bound for a transaction that copies large collections.
 	maxCopiedBytes = 120 << 20
-	// maxRecordBytes is the bound for what cannot be split, such as a script. As a rule its memory ends it before.
+	// maxRecordBytes is the bound for what cannot be divided, such as a script. As a rule its memory ends it before.
 	maxRecordBytes = 480 << 20
 )
 
@@ -266,7 +266,7 @@ func (t *twoPhase) checkMemory(commitCost int) error {
 }
 
 // countWrite adds a write to the transaction's size. The copy of a large collection has a limit of its
-// own: a client can split its writes, but not a RENAME.
+// own: a client can divide its writes, but not a RENAME.
 func (t *twoPhase) countWrite(write *version.Cell) {
 	t.writes++
 	if n := len(write.Bytes()); t.copies && write.IsCollection() && n >= replica.BulkBytes {

@@ -18,7 +18,7 @@ type Txn struct {
 	cluster  Cluster
 	opts     Options
 	twoPhase TwoPhase // of this attempt; nil: none was begun
-	split    bool     // this attempt is the fallback
+	perSlot  bool     // this attempt is a per-slot commit
 	refusals refusals
 	failures failures
 	wanted   []uint16 // the slots that the Merger counts for it; nil: it has not tried to merge
@@ -74,7 +74,7 @@ func (t *Txn) Finish(calls []command.Call) error {
 	if err != nil {
 		return err
 	}
-	s := shape{tooLarge: t.split}
+	s := shape{tooLarge: t.perSlot}
 	if first {
 		s = t.shapeOf(all, calls)
 	}
@@ -87,7 +87,7 @@ func (t *Txn) Finish(calls []command.Call) error {
 		t.commitSlots(all)
 		return t.checkWatches(all)
 	case slotBySlot:
-		return t.execSplit(all)
+		return t.execPerSlot(all)
 	case refused:
 		return t.Abort(errTooManyCalls)
 	}
@@ -110,8 +110,8 @@ func (t *Txn) execAll(calls []*command.Call) error {
 }
 
 func (t *Txn) exec(calls []*command.Call) (err error) {
-	if t.split {
-		return t.execSplit(calls)
+	if t.perSlot {
+		return t.execPerSlot(calls)
 	}
 	t.begin()
 	rest := calls
@@ -160,9 +160,9 @@ func (t *Txn) Abort(cause error) error {
 	return t.aborted
 }
 
-// IsAtomic reports whether the calls take effect together. In the fallback they do not: there the
+// IsAtomic reports whether the calls take effect together. In a per-slot commit they do not: there the
 // calls of each Exec have taken effect when it returns.
-func (t *Txn) IsAtomic() bool { return !t.split }
+func (t *Txn) IsAtomic() bool { return !t.perSlot }
 
 // HasSentCalls reports whether a call since the last Next has run at its leader, and not in the workspace.
 func (t *Txn) HasSentCalls() bool { return t.share.atLeader }

@@ -55,7 +55,7 @@ func (t *Txn) commitUnits(calls []*command.Call) {
 // have certainly not committed.
 //
 // Only a single unit waits for its lock. A request for several locks queues for all of them, so one
-// locked slot would hold up other clients of the others. Several units therefore try-lock, and split on a conflict.
+// locked slot would hold up other clients of the others. Several units therefore try-lock, and are halved on a conflict.
 func (t *Txn) commitInTwoPhases(units [][]*command.Call) (refused []*command.Call) {
 	calls, several := slices.Concat(units...), len(units) > 1
 	err := Run(t.ctx, t.cluster, Options{Session: t.opts.Session, tryLock: several}, func(own *Txn) error {

@@ -107,7 +107,7 @@ func mayMove(found []command.Reply, err error) (bool, error) {
 	return true, nil
 }
 
-// moveElement is LMOVE and its relatives across slots. It is never split: to pop first may lose the element, and
+// moveElement is LMOVE and its relatives across slots. It never commits slot by slot: to pop first may lose the element, and
 // to push first lets others pop it although the move fails.
 func moveElement(x *command.Composer) (value command.Reply, err error) {
 	src, dst, last := x.Args[1], x.Args[2], x.Args[len(x.Args)-1]

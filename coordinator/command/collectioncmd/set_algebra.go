@@ -150,7 +150,7 @@ func moveMember(x *command.Composer) (reply command.Reply, err error) {
 	return command.Bool(true), err
 }
 
-// moveMemberUnlocked is SMOVE in the fallback. It adds first, so that the member is never lost. Of
+// moveMemberUnlocked is SMOVE in a per-slot commit. It adds first, so that the member is never lost. Of
 // clients that move it to different sets, the one whose SREM succeeds wins; the others undo their add.
 func moveMemberUnlocked(x *command.Composer, src, dst, member []byte) (reply command.Reply, err error) {
 	// The add is a sibling of its own even if dst has the member, so that an undo removes no other add.

@@ -9,22 +9,22 @@ import (
 	"github.com/dynaring/dynaring/replica/budget"
 )
 
-// This file is the fallback for a transaction that is too large for two-phase commit: a one-phase
+// This file is the per-slot commit of a transaction that is too large for two-phase commit: a one-phase
 // commit for each slot. Other clients may see a part of such a transaction, and if nodes fail, a part
 // may be missing.
 
 // errTooManyCalls refuses a transaction on one slot that is too large for both kinds of commit. To
-// split it would break the promise that one slot's transaction is atomic, whatever its size.
+// divide it would break the promise that one slot's transaction is atomic, whatever its size.
 var errTooManyCalls = command.Fault(fmt.Sprintf("ERR the transaction has more than %d commands on keys of one hash slot: nothing was done to them", maxSlotCalls))
 
 const errEarlierPiece = command.Fault("ERR earlier commands of the transaction on this hash slot failed: this command was not run")
 
-// execSplit commits calls slot by slot.
+// execPerSlot commits calls slot by slot.
 //
 // Without locks, WATCH cannot be exact. All watched keys are checked first, and each is checked again
 // in its slot's commit. The first watched key's slot commits before the others, so that a transaction
 // that watches one slot is aborted as a whole or not at all.
-func (t *Txn) execSplit(calls []*command.Call) error {
+func (t *Txn) execPerSlot(calls []*command.Call) error {
 	n := 0
 	for n < len(calls) && calls[n].ChecksWatch {
 		n++
