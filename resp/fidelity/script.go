@@ -24,6 +24,7 @@ type Needs struct {
 	Cluster  bool    // the server is the only member of a Redis Cluster
 	Alone    bool    // the server is alone, and no cluster that acts as one server
 	Server   Release // to compare with
+	Dump     string  // the content of an RDB file that the server loads; "": none
 }
 
 // Step is one line of a script.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -44,6 +45,11 @@ func DialUnix(socket string) Dial {
 func startServer(path, dir string, needs Needs) (socket string, stop func(), err error) {
 	if socket = filepath.Join(dir, "redis.sock"); len(socket) > maxSocket {
 		return "", nil, fmt.Errorf("the directory's name is too long for a socket: %s", dir)
+	}
+	if needs.Dump != "" {
+		if err := os.WriteFile(filepath.Join(dir, "dump.rdb"), []byte(needs.Dump), 0o600); err != nil {
+			return "", nil, err
+		}
 	}
 	args := []string{"--unixsocket", socket, "--save", "", "--appendonly", "no",
 		"--enable-debug-command", "local", "--dir", dir, "--requirepass", needs.Password}

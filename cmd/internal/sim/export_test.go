@@ -7,8 +7,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -270,16 +268,7 @@ func withoutDerivedFields(reply any) any {
 
 // checkRedisLoads starts a redis-server on a file, and compares what it holds.
 func checkRedisLoads(t *testing.T, file []byte, want map[string]string) {
-	program, dir := testenv.Redis7.Need(t), testenv.SocketDir(t)
-	if err := os.WriteFile(filepath.Join(dir, "dump.rdb"), file, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	socket, stop, err := fidelity.Start(program, dir, fidelity.Needs{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer stop()
-	conn, err := net.Dial("unix", socket)
+	conn, err := net.Dial("unix", fidelity.Start(t, testenv.Redis7, fidelity.Needs{Dump: string(file)}))
 	if err != nil {
 		t.Fatal(err)
 	}
