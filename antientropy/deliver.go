@@ -161,7 +161,7 @@ func awaitConfirmed(from *replica.Replica, cells []wire.KeyedCell) error {
 // cross a WAN, it asks the node to pull the key instead.
 func (d *delivery) pushCells(ctx context.Context, node string, cells []wire.KeyedCell, read time.Time) error {
 	isPulled := func(kc wire.KeyedCell) bool {
-		return kc.Cell.IsLarge() || d.wan && cellBytes(&kc) >= d.store.Knobs.FrameBytes
+		return kc.Cell.IsHead() || d.wan && cellBytes(&kc) >= d.store.Knobs.FrameBytes
 	}
 	if !slices.ContainsFunc(cells, isPulled) {
 		return d.sendFrames(ctx, node, cells, read)

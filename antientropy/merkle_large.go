@@ -55,7 +55,7 @@ func (e *Exchange) pullCollection(ctx context.Context, from *remoteTree, k wire.
 // it is then not pulled again (invariant: repair costs what differs).
 func (e *Exchange) mergeRecentWrites(ctx context.Context, from *remoteTree, k wire.Key) (merged bool, err error) {
 	local, err := e.store.Outline(k)
-	if err != nil || !local.IsLarge() {
+	if err != nil || !local.IsHead() {
 		return false, err
 	}
 	read, end := e.beginRead(k)
@@ -122,7 +122,7 @@ func (r *remoteTree) readStray(ctx context.Context, k wire.Key) (*version.Cell, 
 func (e *Exchange) waitForInFlightWrite(ctx context.Context, from *remoteTree, k wire.Key) (here bool, err error) {
 	for n := time.Duration(0); ; n++ {
 		local, err := e.store.Outline(k)
-		if err != nil || local.HasSpilledPasts() || local.IsLarge() && local.NumFields() > e.store.Knobs.HeadFields {
+		if err != nil || local.HasSpilledPasts() || local.IsHead() && local.NumFields() > e.store.Knobs.HeadFields {
 			return false, err
 		}
 		remote, err := from.readCell(ctx, wire.Query{Key: k, Digest: local.Digest()}, true)

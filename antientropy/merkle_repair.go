@@ -86,7 +86,7 @@ func (r *repairer) readLocal(keys []wire.Key) (asks []wire.Query, cells []*versi
 			continue
 		}
 		ask := wire.Query{Key: k, Digest: c.Digest(), Exchange: true}
-		if c.IsLarge() {
+		if c.IsHead() {
 			ask.Observed = c.Observed()
 		}
 		asks, cells = append(asks, ask), append(cells, c)
@@ -145,13 +145,13 @@ func (p *repairPlan) add(k wire.Key, local *version.Cell, remote wire.Answer) (e
 	case remote.Status == wire.Delta:
 		p.addWrites(k, local, remote)
 		return nil
-	case local.IsLarge() && local.Size() >= p.local.Knobs.PagedBytes:
+	case local.IsHead() && local.Size() >= p.local.Knobs.PagedBytes:
 		if remote.Cell != nil {
 			p.toLocal = append(p.toLocal, wire.KeyedCell{Key: k, Cell: remote.Cell})
 		}
 		p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: local})
 		return nil
-	case local.IsLarge():
+	case local.IsHead():
 		if local, err = p.local.Get(k); err != nil {
 			return err
 		}
@@ -171,7 +171,7 @@ func (p *repairPlan) add(k wire.Key, local *version.Cell, remote wire.Answer) (e
 func (p *repairPlan) addWrites(k wire.Key, local *version.Cell, remote wire.Answer) {
 	if remote.Observed == nil {
 		// Either side may be behind. If it is the peer, its slot may not have changed, and so is not due there.
-		if p.pull = append(p.pull, k); local.IsLarge() {
+		if p.pull = append(p.pull, k); local.IsHead() {
 			p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: local})
 		}
 		return

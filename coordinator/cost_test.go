@@ -150,7 +150,7 @@ func newCostKeys(c *meteredCluster, size int) *costKeys {
 	dump := k.run("DUMP $few")
 	k.dump = dump.Bytes()
 	for _, name := range []string{"$hash", "$set", "$list", "$log", "$zset", "$lex", "$stream"} {
-		if head, err := c.nodes["n1"].replica.Head(key(string(k.expand(name)[0]))); err != nil || !head.IsLarge() {
+		if head, err := c.nodes["n1"].replica.Head(key(string(k.expand(name)[0]))); err != nil || !head.IsHead() {
 			c.t.Fatalf("%s of %d elements has no row for each: %v", name, size, err)
 		}
 	}

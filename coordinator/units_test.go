@@ -143,7 +143,7 @@ func TestUnitOfReadsBesideAPartialRepair(t *testing.T) {
 				for i := range 300 {
 					run(leader, fmt.Sprintf("HSET {t}b %d %0100d", i, i))
 				}
-				if head, _ := leader.replica.Head(key("{t}b")); !head.IsLarge() {
+				if head, _ := leader.replica.Head(key("{t}b")); !head.IsHead() {
 					t.Fatal("the hash is not large")
 				}
 			}

@@ -87,7 +87,7 @@ func (g *group) admitCell(b *ApplyBatch, n int) error {
 		return err
 	}
 	here := p.cell
-	if here.IsLarge() {
+	if here.IsHead() {
 		if here, err = g.loadForMerge(key, kc.Key.Slot, here, kc.Cell); err != nil {
 			return err
 		}
@@ -96,7 +96,7 @@ func (g *group) admitCell(b *ApplyBatch, n int) error {
 		return nil
 	}
 	switch merged := version.Merge(here, kc.Cell); {
-	case merged == here, !merged.IsLarge() && !here.GrowsWith(merged): // its values are replaced here
+	case merged == here, !merged.IsHead() && !here.GrowsWith(merged): // its values are replaced here
 		return nil
 	case here.IsCollection() && merged.DataBytes() < here.DataBytes(): // it removes more than it adds
 		return nil

@@ -183,7 +183,7 @@ func sendHash(t *rapid.T, from, to *rig, k wire.Key, ops []Update) {
 	case 0:
 		err = to.Ingest(from.handOver(k.Slot, k.Slot, nil), time.Now())
 	case 1:
-		if head.IsLarge() {
+		if head.IsHead() {
 			err = to.PullCollection(context.Background(), k, pagesOf(from, k, 2000, func() {}))
 		}
 	case 2, 3:

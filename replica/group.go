@@ -255,12 +255,12 @@ func (g *group) isStale(sent hlc.Timestamp) bool {
 
 // retireRowSet schedules the deletion of the field rows that p no longer needs once it holds next.
 func (g *group) retireRowSet(p *pending, next *version.Cell) {
-	g.headsChanged = g.headsChanged || p.cell.IsLarge()
+	g.headsChanged = g.headsChanged || p.cell.IsHead()
 	if p.lost && !p.dirty && rowkey.IsCell(p.key.Row) { // the lost head's fields may still be there
 		from, to := rowkey.AllFieldRows(p.key.Row)
 		g.orphans = append(g.orphans, [2][]byte{from, to})
 	}
-	if p.owner == nil && p.cell.IsLarge() && !(next.IsLarge() && next.RowSet == p.cell.RowSet) {
+	if p.owner == nil && p.cell.IsHead() && !(next.IsHead() && next.RowSet == p.cell.RowSet) {
 		from, to := rowkey.GenerationRows(p.key.Row, p.cell.RowSet)
 		g.retired = append(g.retired, [2][]byte{from, to})
 		g.r.rowSets.Retire(p.cell.RowSet)

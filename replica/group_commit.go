@@ -140,10 +140,10 @@ func (g *group) publishLarge() {
 		if !p.dirty {
 			continue
 		}
-		if p.cell != p.logged && p.cell.IsLarge() || p.stored.IsLarge() && !p.cell.IsLarge() {
+		if p.cell != p.logged && p.cell.IsHead() || p.stored.IsHead() && !p.cell.IsHead() {
 			g.r.recent.Forget(p.key.Hash) // it has changed in a way that the log cannot replay
 		}
-		if hasRanks && p.owner == nil && p.stored.IsLarge() {
+		if hasRanks && p.owner == nil && p.stored.IsHead() {
 			g.r.indexes.UpdateRanks(p.key.Row, p.stored, p.cell, p.changesTo(p.cell))
 		}
 	}

@@ -34,7 +34,7 @@ func (g *group) fitsWhole(head *version.Cell) bool {
 
 // countResult counts what the operation that has just run leaves behind.
 func (g *group) countResult(u *Update) {
-	if g.tx.cell.IsLarge() { // its fields are loaded for each operation
+	if g.tx.cell.IsHead() { // its fields are loaded for each operation
 		g.cost.results += budget.PerHeldByte * g.tx.cell.Footprint()
 	}
 	if op, ok := u.Operation.(interface{ ReplySize() int }); ok {
@@ -47,7 +47,7 @@ func (g *group) countResult(u *Update) {
 func (g *group) countWrite(p *pending, u *Update, next *version.Cell) error {
 	size := len(u.Delta.Bytes())
 	perField := budget.PerElement
-	if next.IsLarge() {
+	if next.IsHead() {
 		perField = budget.PerChangedElement
 	}
 	if need := max(budget.PerStoredByte*size, perField*u.Delta.NumFields()); !u.InTxn && !u.Frees && !g.r.RequestMemory.Allows(need) {

@@ -24,7 +24,7 @@ func (g *group) loadLarge(key cache.Key, slot uint16, head *version.Cell, load f
 			return nil, err
 		}
 		if retry {
-			if head = p.cell; !head.IsLarge() {
+			if head = p.cell; !head.IsHead() {
 				return head, nil
 			}
 		}
@@ -60,7 +60,7 @@ func (g *group) loadForMerge(key cache.Key, slot uint16, head, c *version.Cell) 
 // other owners hold. If other is nil, the damaged fields are gone.
 func (g *group) rebuild(key cache.Key, slot uint16, other *version.Cell) error {
 	p, err := g.load(key, slot)
-	if err != nil || !p.cell.IsLarge() {
+	if err != nil || !p.cell.IsHead() {
 		return err
 	}
 	head, err := g.loaderFor(p, p.cell).HeadWithPasts(version.Span{})
@@ -85,7 +85,7 @@ func (g *group) writeCollection(key cache.Key, slot uint16, was, next *version.C
 	switch {
 	case err != nil:
 		return err
-	case next.IsLarge():
+	case next.IsHead():
 		stream := g.r.indexes.BeginStreamWrite(key.Row, next)
 		if err := g.setFields(g.changesOf(p, next), stream, was, next); err != nil {
 			return err
@@ -104,7 +104,7 @@ func (g *group) writeCollection(key cache.Key, slot uint16, was, next *version.C
 		g.cost.loaded += budget.PerElement * next.NumFields()
 		next = c.SplitHead()
 	}
-	if next.IsLarge() {
+	if next.IsHead() {
 		l := g.loaderFor(p, next)
 		next, err = l.FillEnds(version.EndCacheRefill)
 		g.r.damage.Note(err)
@@ -143,7 +143,7 @@ func (g *group) writeMerged(key cache.Key, slot uint16, from, delta, next *versi
 			return err
 		}
 	}
-	if err := g.writeCollection(key, slot, from, next); err != nil || !was.IsLarge() || g.isTxn {
+	if err := g.writeCollection(key, slot, from, next); err != nil || !was.IsHead() || g.isTxn {
 		return err
 	}
 	if p, err = g.load(key, slot); err == nil {
@@ -185,7 +185,7 @@ func (g *group) setElement(c *collection.Changes, key cache.Key, was *version.Ce
 	at, p := g.findPending(key)
 	if p == nil {
 		var known *version.Field
-		if was.IsLarge() {
+		if was.IsHead() {
 			known = was.LookupField(f)
 		}
 		if known.SameLive(f) {
@@ -212,7 +212,7 @@ func (g *group) setField(c *collection.Changes, p *pending, next *version.Cell) 
 
 // mustSpill reports whether a merge that has turned was into next has made a head too large.
 func (g *group) mustSpill(was, next *version.Cell) bool {
-	return next.IsLarge() && next.NumFields() > max(g.r.Knobs.HeadFields, was.NumFields()) &&
+	return next.IsHead() && next.NumFields() > max(g.r.Knobs.HeadFields, was.NumFields()) &&
 		!g.isTxn && g.r.store.Format() >= storage.FormatOutlines
 }
 

@@ -30,7 +30,7 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 		g.r.pins.Touch(pin.KeyOf(kc.Key.DB, kc.Key.Key), g.uptime)
 	}
 	head, mine, cell := p.cell, p.cell, kc.Cell
-	if head.IsLarge() {
+	if head.IsHead() {
 		if mine, err = g.loadForMerge(key, kc.Key.Slot, mine, cell); err != nil {
 			return nil, err
 		}
@@ -45,7 +45,7 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 	switch {
 	case merged == mine:
 		return merged, nil
-	case o == nil && collection.NeedsFieldRows(merged, g.r.Knobs.SplitBytes) || head.IsLarge():
+	case o == nil && collection.NeedsFieldRows(merged, g.r.Knobs.SplitBytes) || head.IsHead():
 		return merged, g.writeMerged(key, kc.Key.Slot, mine, kc.Cell, merged)
 	}
 	g.write(p, merged)

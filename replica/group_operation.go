@@ -96,7 +96,7 @@ func (tx *CellTx) Change(c Change) error {
 	if err := g.writeMerged(u.row, u.Key.Slot, tx.cell, u.Delta, next); err != nil {
 		return err
 	}
-	if next.IsLarge() {
+	if next.IsHead() {
 		p, err = g.load(u.row, u.Key.Slot)
 		u.Next = p.cell // without the loaded fields
 	}
@@ -120,7 +120,7 @@ func (tx *CellTx) loadCell() error {
 		return nil // nothing has changed since
 	}
 	tx.from = p.cell
-	if tx.cell = p.cell; tx.cell.IsLarge() {
+	if tx.cell = p.cell; tx.cell.IsHead() {
 		tx.cell, err = g.loadWithinBudget(u, tx.cell)
 	}
 	return err

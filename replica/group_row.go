@@ -41,7 +41,7 @@ func (p *pending) isKey() bool { return p.dirty && (p.owner != nil || rowkey.IsC
 
 // changesTo returns the group's changes to the row set of head, or nil.
 func (p *pending) changesTo(head *version.Cell) *collection.Changes {
-	if c := p.changes; c != nil && head.IsLarge() && c.RowSet == head.RowSet {
+	if c := p.changes; c != nil && head.IsHead() && c.RowSet == head.RowSet {
 		return c
 	}
 	return nil
@@ -101,14 +101,14 @@ func (p *pending) countGarbage(b *storage.Batch) {
 		return // the head accounts for the size of all fields
 	}
 	b.Resizes(row, was, rowBytes(row, p.cell))
-	if !p.stored.IsLarge() && !p.cell.IsLarge() {
+	if !p.stored.IsHead() && !p.cell.IsHead() {
 		return
 	}
 	fields, _ := rowkey.FieldSlotRows(p.slot)
 	b.Resizes(fields, fieldBytes(p.stored), fieldBytes(p.cell))
 	switch {
-	case !p.stored.IsLarge():
-	case !p.cell.IsLarge() || p.cell.RowSet != p.stored.RowSet: // one range deletion removes all fields
+	case !p.stored.IsHead():
+	case !p.cell.IsHead() || p.cell.RowSet != p.stored.RowSet: // one range deletion removes all fields
 		b.Replaces(fields, fieldBytes(p.stored))
 	case p.changes != nil && p.changes.RemovedElements > 0: // element rows are not loaded, so their sizes are estimated
 		v, _ := p.stored.View(0)
@@ -127,7 +127,7 @@ func rowBytes(row []byte, c *version.Cell) int {
 
 // fieldBytes returns about how many bytes the rows of a head's fields take; 0 for any other cell.
 func fieldBytes(c *version.Cell) int {
-	if !c.IsLarge() {
+	if !c.IsHead() {
 		return 0
 	}
 	return c.Size() - len(c.Bytes())

@@ -232,7 +232,7 @@ func TestReadsOfLongListAreMonotonic(t *testing.T) {
 		t.Fatal(err)
 	}
 	before, _ := g.cache.PeekContent(key)
-	if !before.Cell.IsLarge() {
+	if !before.Cell.IsHead() {
 		t.Fatal("the cache has no head of the list")
 	}
 	first := []version.Ranks{{From: 0, To: 0}}

@@ -90,7 +90,7 @@ func TestClocksAfterManyStops(t *testing.T) {
 			row, _ := c.Split(2)
 			if k.Key[0] == 'l' {
 				var err error
-				if row, err = n.GetProjection(k, version.Projection{Head: true}); err != nil || !row.IsLarge() {
+				if row, err = n.GetProjection(k, version.Projection{Head: true}); err != nil || !row.IsHead() {
 					t.Fatal("it is not large", err)
 				}
 			}

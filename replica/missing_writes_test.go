@@ -58,7 +58,7 @@ func TestRecentWrites(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if !head.IsLarge() {
+				if !head.IsHead() {
 					continue
 				}
 				asked++

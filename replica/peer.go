@@ -121,9 +121,9 @@ func (r forPeers) AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.A
 		return wire.Answer{Status: wire.Same}, true, nil
 	case stripped:
 		return answerWith(cell.Stripped()), true, nil
-	case !cell.IsLarge() && q.ForCommand && q.Observed == nil && cell.Size() >= r.Knobs.PagedBytes:
+	case !cell.IsHead() && q.ForCommand && q.Observed == nil && cell.Size() >= r.Knobs.PagedBytes:
 		return wire.Answer{Status: wire.Delta}, true, nil // a long string: the requester's reads share one fetch
-	case !cell.IsLarge():
+	case !cell.IsHead():
 		return answerWith(cell), true, nil
 	}
 	if q.Observed != nil {
@@ -141,7 +141,7 @@ func (r forPeers) AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.A
 		return wire.Answer{}, false, nil
 	case len(q.Names) > 0 && cell.HasFields():
 		cell, fields, err := r.collections.LoadForPeer(q.Key, cell, q.Names)
-		if err != nil || !cell.IsLarge() {
+		if err != nil || !cell.IsHead() {
 			return answerWith(cell), true, err
 		}
 		return wire.Answer{Status: wire.Delta, Cell: cell.FieldDelta(fields), Observed: cell.Observed()}, true, nil

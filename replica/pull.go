@@ -66,7 +66,7 @@ func (r *Replica) PullCollection(ctx context.Context, k wire.Key, fetchPage func
 		return ErrNotLarge
 	}
 	if mine, err := r.Head(k); err != nil || mine.Digest() == page.Head.Digest() ||
-		mine.IsLarge() && !page.Head.HasUnobserved(mine.Observed()) && mine.HasUnobserved(page.Head.Observed()) {
+		mine.IsHead() && !page.Head.HasUnobserved(mine.Observed()) && mine.HasUnobserved(page.Head.Observed()) {
 		return err // the peer has nothing new
 	}
 	t.theirs = page.Head
@@ -149,7 +149,7 @@ func (t *pull) run(g *group, _ int) error {
 		return err
 	}
 	head := p.cell
-	if !head.IsLarge() || head.RowSet != t.rowSet {
+	if !head.IsHead() || head.RowSet != t.rowSet {
 		return ErrReplaced
 	}
 	// Each run rewrites the head, which grows with every write while the directory's format allows no
@@ -203,7 +203,7 @@ func (t *pull) begin(g *group) error {
 	}
 	head := p.cell
 	switch {
-	case head.IsLarge():
+	case head.IsHead():
 	case !head.IsCollection():
 		t.ended = true // a local write has replaced the peer's whole collection
 		return nil

@@ -36,7 +36,7 @@ func (p *puller) isPulling(row []byte) bool {
 // head has the fields loaded that c names.
 func (p *puller) filterLate(row []byte, head, c *version.Cell) *version.Cell {
 	t := p.current.Load()
-	if t == nil || !bytes.Equal(t.row.Row, row) || t.last == nil || !head.IsLarge() || head.RowSet != t.rowSet {
+	if t == nil || !bytes.Equal(t.row.Row, row) || t.last == nil || !head.IsHead() || head.RowSet != t.rowSet {
 		return c
 	}
 	return head.FilterLate(c, t.theirs, t.last)

@@ -154,7 +154,7 @@ func checkRows(t *rapid.T, g *rig, k wire.Key) {
 	from, to := rowkey.AllFieldRows(row)
 	rows := 0
 	err = g.store.Scan(t.Context(), from, to, 0, func(at, _ []byte, _ error) (bool, error) {
-		if rows++; !head.IsLarge() || string(at[:len(from)]) != string(rowkey.AppendField(nil, row, head.RowSet, nil)) {
+		if rows++; !head.IsHead() || string(at[:len(from)]) != string(rowkey.AppendField(nil, row, head.RowSet, nil)) {
 			return false, fmt.Errorf("row %x has no head", at)
 		}
 		return true, nil

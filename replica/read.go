@@ -40,7 +40,7 @@ type Reader struct {
 // row is damaged, the error is [storage.ErrDamaged]: there may be a cell, but its content is unknown.
 func (r *Reader) Get(k wire.Key) (*version.Cell, error) {
 	cell, err := r.get(nil, k)
-	if err == nil && cell.IsLarge() {
+	if err == nil && cell.IsHead() {
 		return r.collections.Whole(k)
 	}
 	return cell, err
@@ -68,7 +68,7 @@ func (r *Reader) Outline(k wire.Key) (*version.Cell, error) {
 // merged with another cell, they would lose what was not loaded.
 func (r *Reader) GetProjection(k wire.Key, p version.Projection) (*version.Cell, error) {
 	cell, err := r.getExcerpt(k, p.Bytes)
-	if err == nil && cell.IsLarge() {
+	if err == nil && cell.IsHead() {
 		return r.collections.Load(k, cell, p)
 	}
 	return cell, err
@@ -93,7 +93,7 @@ func (r *Reader) GetOrPostpone(k wire.Key, p version.Projection) (cell *version.
 	} else {
 		cell, err = r.Head(k)
 	}
-	if err != nil || !cell.IsLarge() {
+	if err != nil || !cell.IsHead() {
 		return cell, false, err
 	}
 	if r.collections.MayWalkFar(cell, &p) {

@@ -68,7 +68,7 @@ func (r *Reader) Prefetch(keys iter.Seq2[wire.Key, *version.Projection]) (cold b
 	r.prefetchInParallel(rows, withValue)
 	r.prefetchInParallel(outlines, outlineOnly)
 	for _, c := range collections {
-		if head, _ := r.cache.PeekContent(c.row); head.Cell.IsLarge() && len(fields)+len(c.projection.Names) <= maxPrefetchedKeys {
+		if head, _ := r.cache.PeekContent(c.row); head.Cell.IsHead() && len(fields)+len(c.projection.Names) <= maxPrefetchedKeys {
 			fields = r.appendColdFields(fields, c.row, head.Cell, c.projection.Fields())
 		}
 	}
@@ -86,7 +86,7 @@ func (r *Reader) appendIfCold(rows []cache.Key, key cache.Key) []cache.Key {
 
 // appendColdFields is appendIfCold for fields of the collection in row, if its cell is a head.
 func (r *Reader) appendColdFields(rows []cache.Key, row cache.Key, head *version.Cell, fields []version.Field) []cache.Key {
-	for i := 0; i < len(fields) && head.IsLarge(); i++ {
+	for i := 0; i < len(fields) && head.IsHead(); i++ {
 		if !fields[i].IsElement() { // the cache does not keep elements
 			rows = r.appendIfCold(rows, r.fieldKey(row.Row, head.RowSet, &fields[i]))
 		}
@@ -133,7 +133,7 @@ func (r *Reader) prefetchInParallel(rows []cache.Key, need extent) int {
 // that its lane need not wait for the disk. It returns whether the cell is a head.
 func (r *Reader) prefetch(key cache.Key, need extent) (large bool) {
 	ok, large, ticket := r.cache.Peek(key)
-	return large || !ok && r.fetchAhead(key, ticket, need).IsLarge()
+	return large || !ok && r.fetchAhead(key, ticket, need).IsHead()
 }
 
 // fetchAhead is fetch for a row that is used later. It ignores errors: that use meets and reports them.
@@ -159,7 +159,7 @@ func (r *Reader) mergeNeedsStore(row cache.Key, c *version.Cell) bool {
 		return false // a push or a pop, which saves the look-up of the head
 	}
 	head, _ := r.cache.PeekContent(row)
-	if !head.Cell.IsLarge() {
+	if !head.Cell.IsHead() {
 		return false
 	}
 	return slices.ContainsFunc(fieldsToPrefetch(head.Cell, c), func(f version.Field) bool {
@@ -181,7 +181,7 @@ const maxBlindPrefetch = 64
 
 // fieldsToPrefetch returns the fields that a merge of c into head is likely to read one by one.
 func fieldsToPrefetch(head, c *version.Cell) []version.Field {
-	if !head.IsLarge() || len(c.Fields) < maxBlindPrefetch {
+	if !head.IsHead() || len(c.Fields) < maxBlindPrefetch {
 		return c.Fields
 	}
 	fields, all := head.FieldsToMerge(c)

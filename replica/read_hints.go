@@ -13,7 +13,7 @@ import (
 // GetWithHints returns all that this replica knows of a cell: its own copy, merged with its hints.
 func (r *Reader) GetWithHints(k wire.Key) (*version.Cell, error) {
 	cell, err := r.headWithHints(k)
-	if err == nil && cell.IsLarge() {
+	if err == nil && cell.IsHead() {
 		return r.collections.Whole(k)
 	}
 	return cell, err
@@ -69,7 +69,7 @@ func (r *Reader) headWithHints(k wire.Key) (*version.Cell, error) {
 			if hint, err = r.get(o, k); storage.IsDamagedRow(err) {
 				err = nil // a damaged hint will be deleted: it counts as absent
 			}
-			if hint != nil && cell.IsLarge() {
+			if hint != nil && cell.IsHead() {
 				cell, err = r.collections.Whole(k)
 			}
 			cell = version.Merge(cell, hint)
@@ -87,7 +87,7 @@ func (r *Reader) cachedWithHints(k wire.Key) (cell *version.Cell, ok bool) {
 	for _, o := range r.hints.All() {
 		if ok && o.Has(k.Slot) {
 			var hint *version.Cell
-			if hint, ok = r.getCached(o, k); hint != nil && cell.IsLarge() {
+			if hint, ok = r.getCached(o, k); hint != nil && cell.IsHead() {
 				return nil, false
 			}
 			cell = version.Merge(cell, hint)

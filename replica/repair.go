@@ -110,7 +110,7 @@ func (l *lane) repairRows(ctx context.Context, slot uint16, cells map[string]*ve
 			r.damage.Note(damaged)
 			continue
 		}
-		if !good.Cell.IsLarge() { // if the row held a head, its row set is unknown now
+		if !good.Cell.IsHead() { // if the row held a head, its row set is unknown now
 			from, to := rowkey.AllFieldRows(row)
 			b.DeleteRange(from, to)
 			r.cache.EvictPrefix(from[:len(row)])

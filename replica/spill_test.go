@@ -46,7 +46,7 @@ func TestSpilledPasts(t *testing.T) {
 					t.Fatalf("%v: the hash has %d fields, and should have %d", err, g.get(k).NumFields(), want.NumFields())
 				}
 				head, _ := g.Head(k)
-				if was.IsLarge() && head.IsLarge() && head.RowSet == was.RowSet && head.NumFields() > max(o.Knobs.HeadFields, was.NumFields()) {
+				if was.IsHead() && head.IsHead() && head.RowSet == was.RowSet && head.NumFields() > max(o.Knobs.HeadFields, was.NumFields()) {
 					t.Fatalf("the head has grown to %d fields", head.NumFields())
 				}
 				was, spilled = head, spilled || head.HasSpilledPasts()

@@ -44,7 +44,7 @@ func (r *Replica) prefetchFor(u *Update, fields []cache.Key) []cache.Key {
 	if len(u.Projection.Names) > 0 {
 		return r.appendColdFields(fields, u.row, head.Cell, u.Projection.Fields())
 	}
-	if head.Cell.IsLarge() {
+	if head.Cell.IsHead() {
 		r.collections.WarmRanks(u.Key, head.Cell, u.Projection)
 	}
 	return fields

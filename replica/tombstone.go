@@ -45,7 +45,7 @@ func (b *DropBatch) run(g *group, n int) error {
 	}
 	p.owner = b.owner
 	g.r.pins.Touch(pin.KeyOf(kc.Key.DB, kc.Key.Key), g.uptime) // a copy may still be in flight to the owners
-	same := bytes.Equal(p.cell.Bytes(), kc.Cell.Bytes()) || p.cell.IsLarge() && p.cell.Digest() == kc.Cell.Digest()
+	same := bytes.Equal(p.cell.Bytes(), kc.Cell.Bytes()) || p.cell.IsHead() && p.cell.Digest() == kc.Cell.Digest()
 	if p.cell == nil || !same {
 		return nil
 	}
@@ -126,7 +126,7 @@ func (g *group) trimHints() {
 	}
 	for i := range len(g.pending) { // the loop adds hints
 		p := g.pending[i]
-		if p.owner != nil || !p.isKey() || p.cell == nil || p.cell.IsLarge() || p.cell.IsExcerpt() || p.cell.End() > g.now {
+		if p.owner != nil || !p.isKey() || p.cell == nil || p.cell.IsHead() || p.cell.IsExcerpt() || p.cell.End() > g.now {
 			continue
 		}
 		for _, o := range owners {
@@ -180,7 +180,7 @@ func (b *CollectBatch) run(g *group, n int) error {
 		// Every owner collects the cell, so the actor can stay: its next contribution starts
 		// above the floor.
 		now := g.now - ClockMargin.Milliseconds()
-		if p.cell.IsLarge() && len(p.cell.Siblings(now)) > 0 { // only some fields are dead
+		if p.cell.IsHead() && len(p.cell.Siblings(now)) > 0 { // only some fields are dead
 			whole, err := g.loadWhole(b.keys[n], a.Key.Slot, p.cell)
 			if err == nil {
 				err = g.writeCollection(b.keys[n], a.Key.Slot, nil, whole.WithoutDead(now))

@@ -126,7 +126,7 @@ func (t *txnGroup) loadKeys(w *work) (bulk bool, err error) {
 
 // isBulk reports whether an operation on a cell handles too much data for a lane.
 func (u *Update) isBulk(c *version.Cell) bool {
-	return u.Bytes >= BulkBytes || (u.Projection.IsWhole() || u.Projection.Lazy) && c.IsLarge() && c.Size() >= BulkBytes
+	return u.Bytes >= BulkBytes || (u.Projection.IsWhole() || u.Projection.Lazy) && c.IsHead() && c.Size() >= BulkBytes
 }
 
 // loadKey returns the pending entry of a key. Reads are repeatable: a transaction keeps the
@@ -145,11 +145,11 @@ func (t *txnGroup) loadKey(k *txnKey, slot uint16) (*pending, error) {
 		return p, err
 	}
 	if p != nil {
-		if !p.stored.IsLarge() || !p.cell.IsLarge() || p.cell.RowSet != p.stored.RowSet {
+		if !p.stored.IsHead() || !p.cell.IsHead() || p.cell.RowSet != p.stored.RowSet {
 			return p, nil
 		}
 		now, err := g.r.getCurrent(k.row)
-		if err != nil || now.IsLarge() && now.RowSet == p.stored.RowSet && now.Digest() == p.stored.Digest() {
+		if err != nil || now.IsHead() && now.RowSet == p.stored.RowSet && now.Digest() == p.stored.Digest() {
 			return p, err
 		}
 		if k.pin != nil {
@@ -227,7 +227,7 @@ func (t *txnLane) recordWrites(w *work) {
 		for _, delta := range mergeSmall(k.step) {
 			write := &preparedWrite{key: key, row: k.row, delta: delta, by: u.By, events: events}
 			t.prepared = append(t.prepared, write)
-			if p.stored.IsLarge() {
+			if p.stored.IsHead() {
 				k.deltas = append(k.deltas, write)
 			}
 			events = nil // the first write carries all events, so that they keep their order
@@ -279,7 +279,7 @@ func (t *txnGroup) readsExcerpt(k *txnKey, u *Update) (ok bool, err error) {
 // Pinning all collections would make cheap commands walk them, because the indexes have only the current
 // state. It would also hide the fields that a later step's quorum read repairs.
 func needsPin(stored *version.Cell, u *Update) bool {
-	return stored.IsLarge() && (stored.Kind() == version.List || u.Projection.IsWhole())
+	return stored.IsHead() && (stored.Kind() == version.List || u.Projection.IsWhole())
 }
 
 // pinKey keeps the rows of a key readable as they are now. It runs on the lane, so stored is their state.

@@ -213,7 +213,7 @@ func (w *Workspace) compareKeys(l *lane) error {
 			return err
 		}
 		var rowSet uint32
-		if cell.IsLarge() {
+		if cell.IsHead() {
 			rowSet = cell.RowSet
 		}
 		if k.seen && (k.Digest != cell.Digest() || k.rowSet != rowSet) {
@@ -263,7 +263,7 @@ func (w *Workspace) addDelta(k *WorkKey, u *Update) {
 		w.unsorted = append(w.unsorted, k.Key)
 	}
 	delta, before := u.Delta, sizeOf(k.deltas)
-	if whole := u.Next; before > 0 && !whole.IsLarge() && !whole.IsExcerpt() && len(whole.Bytes()) <= 2*(before+len(delta.Bytes())) {
+	if whole := u.Next; before > 0 && !whole.IsHead() && !whole.IsExcerpt() && len(whole.Bytes()) <= 2*(before+len(delta.Bytes())) {
 		delta, k.deltas = whole, k.deltas[:0] // it has all writes, and saves their merge
 	}
 	for len(k.deltas) > 0 {

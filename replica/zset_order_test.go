@@ -52,7 +52,7 @@ func (g *rig) checkOrders() {
 				}
 			}
 		}
-		if !head.IsLarge() || !bytes.Equal(name, collection.RowPrefix(cell, head.RowSet)) {
+		if !head.IsHead() || !bytes.Equal(name, collection.RowPrefix(cell, head.RowSet)) {
 			return true, nil // it belongs to no head
 		}
 		f, err := collection.DecodeField(row, value, nil)

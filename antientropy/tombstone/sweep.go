@@ -222,7 +222,7 @@ func (c *Collector) walkFreed(s *sweep, visit func(version.Kind, []byte) error) 
 	}
 	switch head = snapshot.Head(); {
 	case !head.IsCollection() || !head.HasInvisibleRows():
-	case head.IsLarge():
+	case head.IsHead():
 		snapshot.Walk([]byte{byte(version.Hash)}, []byte{byte(version.LastKind) + 1}, false, each)
 	default:
 		for i := 0; i < len(head.Fields) && each(&head.Fields[i]); i++ {
@@ -247,5 +247,5 @@ func (r *removal) Run(tx *replica.CellTx) error {
 
 // isSweptFirst reports whether a live collection is too large to be rewritten for the sake of its dead fields.
 func (c *Collector) isSweptFirst(head *version.Cell) bool {
-	return head.IsLarge() && head.Size() >= c.store.Knobs.PagedBytes && head.HasInvisibleRows() && head.End() > c.scanner.deadBy()
+	return head.IsHead() && head.Size() >= c.store.Knobs.PagedBytes && head.HasInvisibleRows() && head.End() > c.scanner.deadBy()
 }

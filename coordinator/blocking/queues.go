@@ -299,7 +299,7 @@ func (w *Queues) checkKeys(keys []waitq.Key) {
 		}
 		key := wire.Key{Slot: k.Slot, DB: k.DB, Key: []byte(k.Name)}
 		cell, err := w.replica.Outline(key)
-		if err == nil && !cell.IsLarge() {
+		if err == nil && !cell.IsHead() {
 			cell, err = w.replica.GetWithHints(key)
 		}
 		if err != nil {

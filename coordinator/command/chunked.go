@@ -213,7 +213,7 @@ func (c *Call) ReadSnapshot(s *collection.Snapshot, proto int) {
 	cell := s.CountedHead(c.Now)
 	c.tx = Tx{Now: c.Now, cell: cell, env: c.Env}
 	switch v := c.tx.Collection(c.Kind); {
-	case !cell.IsLarge() || v.Len() == 0: // the command needs no fields
+	case !cell.IsHead() || v.Len() == 0: // the command needs no fields
 	case cell.VisibleCountUnknown(c.Now): // the head's element count is not exact
 		cell, c.Err = s.Whole()
 	default:

@@ -173,7 +173,7 @@ func restamp(tx *Tx, c *Call) Reply {
 
 // Resent returns the change that replicates a string's whole cell. ok is false if there is none.
 func Resent(cell *version.Cell) (c replica.Change, ok bool) {
-	return replica.Change{Kind: replica.Merge, Cell: cell}, !cell.IsBlank() && !cell.IsLarge()
+	return replica.Change{Kind: replica.Merge, Cell: cell}, !cell.IsBlank() && !cell.IsHead()
 }
 
 // Restamped returns the change that replaces the value or tombstone with a dot by a copy of

@@ -79,7 +79,7 @@ func (l *deferredWrite) Load(part version.Projection) error {
 }
 
 func outlineOf(tx *Tx, c *Call) Reply {
-	if !tx.Exists() || !tx.cell.IsLarge() && !tx.cell.IsExcerpt() && tx.cell.Size() <= maxOutlineBytes {
+	if !tx.Exists() || !tx.cell.IsHead() && !tx.cell.IsExcerpt() && tx.cell.Size() <= maxOutlineBytes {
 		return cellOf(tx, c)
 	}
 	return tx.outline()

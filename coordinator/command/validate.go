@@ -51,7 +51,7 @@ const maxFetchedBytes = 16 << 10
 
 // fetch answers the key's cell, which is empty if there is none, or null if it is too large.
 func fetch(tx *Tx, _ *Call) Reply {
-	return BulkOrNull(tx.cell.Bytes(), !tx.cell.IsLarge() && !tx.cell.IsExcerpt() && len(tx.cell.Bytes()) <= maxFetchedBytes)
+	return BulkOrNull(tx.cell.Bytes(), !tx.cell.IsHead() && !tx.cell.IsExcerpt() && len(tx.cell.Bytes()) <= maxFetchedBytes)
 }
 
 // FetchedCell decodes the reply to [Fetch]. ok is false if it has none.

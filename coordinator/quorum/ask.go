@@ -105,7 +105,7 @@ const quietMillis = 1000
 // that are behind.
 func (it *readItem) buildQuery(recent int64) wire.Query {
 	a := wire.Query{Key: it.key, Digest: it.local.Digest()}
-	if it.local.IsLarge() || it.local.IsCollection() && it.local.WrittenAfter(recent) && !it.monotonic {
+	if it.local.IsHead() || it.local.IsCollection() && it.local.WrittenAfter(recent) && !it.monotonic {
 		a.Observed = it.local.Observed()
 	}
 	if it.standIn || it.diverged && it.canAskForFields() { // the command cannot be passed on

@@ -36,7 +36,7 @@ func (d *readDriver) resolveWithheld(ctx context.Context, g *readGroup, l *readL
 		case !isWithheld(a) || it.err == ErrDeferred:
 		case !l.owner:
 			*a = d.askForFields(g, it)
-		case a.IsAhead() && it.local.IsLarge() && d.canRunAt(l): // the peer has compared the clocks
+		case a.IsAhead() && it.local.IsHead() && d.canRunAt(l): // the peer has compared the clocks
 		default:
 			queries, places = append(queries, wire.Query{Key: it.key, Digest: it.local.Digest()}), append(places, i)
 		}
@@ -61,7 +61,7 @@ func (d *readDriver) compareHeads(ctx context.Context, g *readGroup, l *readLeg,
 		return wire.Answer{Status: wire.Absent}, nil // so the peer gets a read repair
 	case theirs.IsCollection() && d.canRunAt(l) && d.q.canCatchUp(it, theirs):
 		return wire.Answer{Status: wire.Delta}, nil
-	case !g.selfIsOwner() || it.local.IsLarge() || theirs.IsCollection() && len(it.projection.Names) > 0:
+	case !g.selfIsOwner() || it.local.IsHead() || theirs.IsCollection() && len(it.projection.Names) > 0:
 		return d.askForFields(g, it), nil
 	case it.mayDefer && d.fetched > d.q.replica.Knobs.ReadBudget:
 		return wire.Answer{Status: wire.Deferred}, nil
@@ -99,7 +99,7 @@ func (d *readDriver) canRunAt(l *readLeg) bool {
 // canCatchUp reports whether a peer that has theirs can get what it lacks of an item from this node in
 // one answer, so that it does not pass a command back.
 func (q *Quorums) canCatchUp(it *readItem, theirs *version.Cell) bool {
-	if !it.local.IsLarge() || it.local.Size() < q.replica.Knobs.PagedBytes || theirs.Covers(it.local) {
+	if !it.local.IsHead() || it.local.Size() < q.replica.Knobs.PagedBytes || theirs.Covers(it.local) {
 		return true
 	}
 	_, _, ok := q.replica.MissingWrites(it.key, theirs.Observed())
@@ -124,7 +124,7 @@ const statusAskAgain = wire.Diverged + 1
 // canAskForFields reports whether a peer can send what the command needs of a collection: the fields
 // that it names, or all of them. These would not help a command on a part of a large local collection.
 func (it *readItem) canAskForFields() bool {
-	return len(it.projection.Names) > 0 || it.projection.IsWhole() || !it.local.IsLarge()
+	return len(it.projection.Names) > 0 || it.projection.IsWhole() || !it.local.IsHead()
 }
 
 // fetchOnce returns a whole cell that has every write of head. Concurrent reads of a key share one

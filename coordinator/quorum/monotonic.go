@@ -14,7 +14,7 @@ import (
 func (d *readDriver) repairHeads(ctx context.Context, g *readGroup) {
 	var asks []wire.Query
 	for _, n := range g.items {
-		if it := &d.items[n]; it.monotonic && it.err == nil && it.cell.IsLarge() {
+		if it := &d.items[n]; it.monotonic && it.err == nil && it.cell.IsHead() {
 			asks = append(asks, wire.Query{Key: it.key, Digest: it.cell.Digest()})
 		}
 	}

@@ -113,7 +113,7 @@ func (d *readDriver) repairLocal(ctx context.Context) {
 	for n := range d.items {
 		switch it := &d.items[n]; {
 		case !it.behind || it.err != nil:
-		case it.local.IsLarge() && it.projection.AffectedBy(it.missing):
+		case it.local.IsHead() && it.projection.AffectedBy(it.missing):
 			again, missing = append(again, it), append(missing, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
 		case it.monotonic:
 			missing = append(missing, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
@@ -490,7 +490,7 @@ func (d *readDriver) readLarge() {
 		for _, n := range d.groups[i].items {
 			if it := &d.items[n]; it.projection.IsWhole() && it.projection.Limit == 0 {
 				head, err := d.q.replica.GetProjection(it.key, version.Projection{Head: true})
-				if err == nil && head.IsLarge() && head.FieldExpiries().Fields == 0 { // else it may be postponed
+				if err == nil && head.IsHead() && head.FieldExpiries().Fields == 0 { // else it may be postponed
 					large = append(large, it)
 				}
 			}
@@ -560,7 +560,7 @@ func (d *readDriver) resolveGroup(g *readGroup) {
 		if it.err != nil {
 			continue
 		}
-		if it.cell = it.local; it.local.IsLarge() {
+		if it.cell = it.local; it.local.IsHead() {
 			it.missing, it.behind = newer, newer != nil // the local replica merges it, and is read again
 			continue
 		}

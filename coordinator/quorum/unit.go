@@ -90,14 +90,14 @@ func (d *readDriver) rereadItem(g *readGroup, at int) {
 	if it.err != nil {
 		return
 	}
-	wasLarge := it.local.IsLarge()
+	wasLarge := it.local.IsHead()
 	if it.local, it.postponed, it.err = d.q.replica.GetOrPostpone(it.key, it.projection); it.err != nil {
 		return
 	}
 	// The peers have answered for the earlier cell. Only a head can be repaired with answers for a head,
 	// and an excerpt cannot be merged at all.
 	differs := slices.ContainsFunc(g.answers, func(l *readLeg) bool { return l.got[at].Status != wire.Same })
-	if differs && (it.local.IsExcerpt() || it.local.IsLarge() && !wasLarge) {
+	if differs && (it.local.IsExcerpt() || it.local.IsHead() && !wasLarge) {
 		it.local, it.err = d.q.replica.Get(it.key)
 		it.postponed = false
 	}

@@ -37,5 +37,5 @@ func (m *Manager) MayBeBulk(key wire.Key) bool {
 		return true
 	}
 	head, _ := m.replica.Head(key) // what fails here fails again for the command
-	return head.IsLarge() && head.Size() >= replica.BulkBytes
+	return head.IsHead() && head.Size() >= replica.BulkBytes
 }

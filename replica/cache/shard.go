@@ -187,7 +187,7 @@ func (s *shard) replace(b *bucket, f flags, k Key, now Content, cost int64) {
 // classify returns the size class of an entry, and how much memory it takes.
 func (s *shard) classify(k Key, c Content) (class uint8, cost int64) {
 	size := offsetRow + len(k.Row) + len(c.Cell.Bytes())
-	if size > maxRecordBytes || c.Cell.IsLarge() || c.Cell.IsExcerpt() ||
+	if size > maxRecordBytes || c.Cell.IsHead() || c.Cell.IsExcerpt() ||
 		c.Cell.NumFields() > maxRecordFields || c.HighWater.Legacy {
 		return objectClass, objectCost(k.Row, c.Cell)
 	}
@@ -199,7 +199,7 @@ func flagsOf(cell *version.Cell) flags {
 	if cell == nil {
 		return 0
 	}
-	return present | flagIf(cell.IsCollection(), collection) | flagIf(cell.IsLarge(), large) |
+	return present | flagIf(cell.IsCollection(), collection) | flagIf(cell.IsHead(), large) |
 		flagIf(len(cell.Contributions) > 0, increments) | flagIf(cell.IsExcerpt(), excerpt)
 }
 

@@ -21,7 +21,7 @@ func (x *Indexes) Ranks() *rank.Index { return &x.ranks }
 // UpdateRanks tells the rank index that a commit has replaced the head stored by the cell now. c is
 // the commit's changes to the rows of now, or nil.
 func (x *Indexes) UpdateRanks(row []byte, stored, now *version.Cell, c *Changes) {
-	sameRows := now.IsLarge() && now.RowSet == stored.RowSet
+	sameRows := now.IsHead() && now.RowSet == stored.RowSet
 	list := RowPrefix(row, stored.RowSet)
 	if c == nil {
 		c = &Changes{}
@@ -84,7 +84,7 @@ func (w *StreamWrite) visibleValue(field *version.Cell) []byte {
 func (w *StreamWrite) End(stored, before *version.Cell) {
 	switch {
 	case w == nil:
-	case before.IsLarge() && before.RowSet == w.next.RowSet && before.SameGeneration(w.next):
+	case before.IsHead() && before.RowSet == w.next.RowSet && before.SameGeneration(w.next):
 		w.indexes.Advance(w.row, &secondary.Write{From: before.Digest(), To: w.next.Digest(), Stored: stored.Digest(), Fields: w.fields})
 	default: // fields have appeared or vanished without a change to their rows
 		w.indexes.Forget(w.row)

@@ -82,7 +82,7 @@ func (c *Changes) MoveMember(next, was, now *version.Cell) {
 func (c *Changes) ApplyMoves(prev, next *version.Cell, stored Rows) *version.Cell {
 	moves := c.moves
 	c.moves = c.moves[:0]
-	sameRows := prev.IsLarge() && prev.RowSet == next.RowSet
+	sameRows := prev.IsHead() && prev.RowSet == next.RowSet
 	newGeneration := sameRows && !prev.SameGeneration(next) // no earlier member is visible any more
 	if len(moves) == 0 && !newGeneration {
 		return next

@@ -78,7 +78,7 @@ func (l *Loader) listRanker() overlay.Ranker {
 	prefix := RowPrefix(c.Row, c.RowSet)
 	var base overlay.Ranker = emptyRanker{}
 	if !c.IsNew() {
-		if !stored.IsLarge() || stored.RowSet != c.RowSet || stored.Kind() != version.List || stored.HasInvisibleRows() {
+		if !stored.IsHead() || stored.RowSet != c.RowSet || stored.Kind() != version.List || stored.HasInvisibleRows() {
 			return nil
 		}
 		if !index.Tracks(prefix) {
@@ -104,5 +104,5 @@ func (o *order) ranker() overlay.Ranker {
 
 // hasStoredOrder reports whether stored order rows still count underneath o.Changes.
 func (o *order) hasStoredOrder() bool {
-	return !o.Changes.orderCleared && o.Stored.IsLarge() && o.Stored.RowSet == o.Head.RowSet
+	return !o.Changes.orderCleared && o.Stored.IsHead() && o.Stored.RowSet == o.Head.RowSet
 }

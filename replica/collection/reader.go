@@ -58,7 +58,7 @@ func (r *Reader) inSnapshot(row []byte, load func(*Loader) (*version.Cell, error
 	}
 	defer func() { err = errors.Join(err, snapshot.Close()) }()
 	head, err := ReadCell(snapshot, row)
-	if err != nil || !head.IsLarge() {
+	if err != nil || !head.IsHead() {
 		return head, err
 	}
 	l := r.loader(row, head, StoredRows{snapshot})
@@ -79,7 +79,7 @@ func (r *Reader) Load(k wire.Key, head *version.Cell, p version.Projection) (*ve
 	// Monotonic reads: a commit reaches the store before the cache, and an earlier reader may have
 	// seen it in a snapshot. So no answer may come from a cached head that is being replaced.
 	head, err := r.Cache.CurrentCell(row)
-	if err != nil || !head.IsLarge() {
+	if err != nil || !head.IsHead() {
 		return head, err
 	}
 	switch how = planFor(head, &p, r.Now(), r.Knobs.JoinedBytes); {
@@ -161,7 +161,7 @@ func (r *Reader) query(row []byte, head *version.Cell, p *version.Projection) (*
 			return found, err
 		}
 		runtime.Gosched()
-		if head, err = r.Cache.CurrentCell(row); err != nil || !head.IsLarge() {
+		if head, err = r.Cache.CurrentCell(row); err != nil || !head.IsHead() {
 			return head, err
 		}
 	}
@@ -190,7 +190,7 @@ func (r *Reader) loadLive(row []byte, head *version.Cell, p *version.Projection,
 		}
 		// If the collection was replaced meanwhile, its rows may have been deleted before they were read.
 		now, err := r.Cache.CurrentCell(row)
-		if err != nil || !now.IsLarge() {
+		if err != nil || !now.IsHead() {
 			return now, err
 		}
 		if now.RowSet == head.RowSet {

@@ -64,7 +64,7 @@ func (s *Snapshot) Head() *version.Cell { return s.l.Head }
 // have expired. An error is left for Err.
 func (s *Snapshot) CountedHead(now int64) *version.Cell {
 	head := s.l.Head
-	if !head.IsLarge() || !head.AsHash().ExpiredCountUnknown(now) {
+	if !head.IsHead() || !head.AsHash().ExpiredCountUnknown(now) {
 		return head
 	}
 	n, err := s.order(expiries, s.l.Rows.Walk).rankOf(version.ExpiryPosition(now + 1))
@@ -77,7 +77,7 @@ func (s *Snapshot) CountedHead(now int64) *version.Cell {
 
 // Whole loads the key's cell with all of its fields.
 func (s *Snapshot) Whole() (*version.Cell, error) {
-	if !s.l.Head.IsLarge() {
+	if !s.l.Head.IsHead() {
 		return s.l.Head, nil
 	}
 	whole, err := s.l.Whole()

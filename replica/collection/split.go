@@ -57,7 +57,7 @@ func ShouldSplit(c *version.Cell, wideBytes int) bool {
 
 // NeedsFieldRows reports whether a cell is a head, or is about to be split.
 func NeedsFieldRows(c *version.Cell, wideBytes int) bool {
-	return c.IsCollection() && (c.IsLarge() || ShouldSplit(c, wideBytes))
+	return c.IsCollection() && (c.IsHead() || ShouldSplit(c, wideBytes))
 }
 
 // RowSets allocates row set numbers. A key never gets the same number twice while the process
@@ -73,7 +73,7 @@ func (n *RowSets) Retire(rowSet uint32) {
 // Next returns a number for a key whose current cell is now.
 func (n *RowSets) Next(now *version.Cell) uint32 {
 	for {
-		if rowSet := n.last.Add(1) + 1; rowSet > 1 && rowSet+1 > rowSet && (!now.IsLarge() || now.RowSet != rowSet) {
+		if rowSet := n.last.Add(1) + 1; rowSet > 1 && rowSet+1 > rowSet && (!now.IsHead() || now.RowSet != rowSet) {
 			return rowSet
 		}
 	}

@@ -52,7 +52,7 @@ func (o *order) isAheadOfIndex() bool {
 
 // startIndexing has the rank index follow the rows from its committed state on.
 func (o *order) startIndexing() {
-	if o.Stored.IsLarge() && o.Stored.RowSet == o.Head.RowSet && !o.index.Tracks(o.name) {
+	if o.Stored.IsHead() && o.Stored.RowSet == o.Head.RowSet && !o.index.Tracks(o.name) {
 		o.index.Track(o.name, o.Stored.Digest(), o.by.count(o.Stored))
 	}
 }

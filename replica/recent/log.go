@@ -69,7 +69,7 @@ func (l *Log) Add(changes []Change) {
 	}
 	for i := range changes {
 		c := &changes[i]
-		if !c.Now.IsLarge() {
+		if !c.Now.IsHead() {
 			delete(l.newest, c.Hash)
 			continue
 		}

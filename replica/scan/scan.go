@@ -110,7 +110,7 @@ func (sc *Scanner) page(ctx context.Context, ranges iter.Seq2[[]byte, []byte], s
 		if kc.Key.Slot < s.First || kc.Key.Slot > s.Last || !s.DBs.Has(kc.Key.DB) {
 			return true, nil // a hint, or a new key of another database
 		}
-		if kc.Cell.IsLarge() && !s.Stripped && !(s.Heads && kc.Cell.Size() >= sc.knobs.PagedBytes) {
+		if kc.Cell.IsHead() && !s.Stripped && !(s.Heads && kc.Cell.Size() >= sc.knobs.PagedBytes) {
 			if kc.Cell, err = sc.collections.Whole(kc.Key); err != nil {
 				return sc.damage.SkipInScan(row, err)
 			}
@@ -236,7 +236,7 @@ func (sc *Scanner) AppendFields(ctx context.Context, dst []byte, k wire.Key, row
 	if err != nil {
 		return nil, err
 	}
-	if !head.IsLarge() || rowSet != 0 && head.RowSet != rowSet {
+	if !head.IsHead() || rowSet != 0 && head.RowSet != rowSet {
 		return append(dst, 0), nil
 	}
 	begin, n := len(dst), 0
@@ -264,7 +264,7 @@ func (sc *Scanner) AppendFields(ctx context.Context, dst []byte, k wire.Key, row
 	}
 	// If the collection was replaced meanwhile, its rows may have been deleted before they were
 	// read.
-	if now, err := sc.collections.Cache.CurrentCell(row); err != nil || !now.IsLarge() || now.RowSet != head.RowSet {
+	if now, err := sc.collections.Cache.CurrentCell(row); err != nil || !now.IsHead() || now.RowSet != head.RowSet {
 		return append(dst[:begin], 0), err
 	}
 	return wire.AppendEnd(dst, more), nil

@@ -37,7 +37,7 @@ func MarkDrains(request []byte) { request[0] = flagDrains }
 
 // HasValues reports whether the cell can need more space at a replica, whatever that holds.
 func (kc KeyedCell) HasValues() bool {
-	return kc.Cell.IsLarge() || new(version.Cell).GrowsWith(kc.Cell)
+	return kc.Cell.IsHead() || new(version.Cell).GrowsWith(kc.Cell)
 }
 
 // ProbeSynced is the KindProbe request that asks only whether the node has synced. The empty one also asks whether

@@ -117,7 +117,7 @@ func (r *reader) key() Key {
 func (r *reader) cell(b []byte) (c *version.Cell) {
 	if r.Check(len(b) > 0); !r.Bad {
 		c, r.err = version.DecodeCell(b)
-		r.Check(r.err == nil && !c.IsLarge())
+		r.Check(r.err == nil && !c.IsHead())
 	}
 	return c
 }

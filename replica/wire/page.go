@@ -249,7 +249,7 @@ func DecodeFields(body []byte) (p FieldsPage, err error) {
 	}
 	if head := r.Bytes(); len(head) > 0 {
 		p.Head, r.err = version.DecodeCell(head)
-		r.Check(r.err == nil && p.Head.IsLarge())
+		r.Check(r.err == nil && p.Head.IsHead())
 	}
 	for b := r.Bytes(); len(b) > 0 && !r.Bad; b = r.Bytes() {
 		c := r.cell(b)

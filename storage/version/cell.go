@@ -95,9 +95,9 @@ func (c *Cell) IsExcerpt() bool { return c != nil && len(c.Versions) == 1 && c.V
 // IsCollection reports whether the cell has a [Collection].
 func (c *Cell) IsCollection() bool { return c != nil && c.Collection != nil }
 
-// IsLarge reports whether the cell is a head. A head has only the fields that were loaded into
+// IsHead reports whether the cell is a head. A head has only the fields that were loaded into
 // it.
-func (c *Cell) IsLarge() bool { return c != nil && c.Collection != nil && c.RowSet > summaryRowSet }
+func (c *Cell) IsHead() bool { return c != nil && c.Collection != nil && c.RowSet > summaryRowSet }
 
 func (c *Cell) isDelta() bool { return c != nil && c.Collection != nil && c.IsDelta }
 

@@ -153,7 +153,7 @@ func (c *Cell) isCoveredBy(observed vclock.DotSet) bool {
 // HasIncrementsBy reports whether the cell may have increments by a. For a head with counter
 // fields, any write by a counts.
 func (c *Cell) HasIncrementsBy(a vclock.Actor) bool {
-	return c.IncrementCount(a) > 0 || c.IsLarge() && c.counters > 0 && c.Highest(a) > 0 || slices.ContainsFunc(c.fields(), func(f Field) bool {
+	return c.IncrementCount(a) > 0 || c.IsHead() && c.counters > 0 && c.Highest(a) > 0 || slices.ContainsFunc(c.fields(), func(f Field) bool {
 		return slices.ContainsFunc(f.Contributions, func(t FieldContribution) bool { return t.Actor == a })
 	})
 }

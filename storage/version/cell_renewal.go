@@ -36,7 +36,7 @@ func (c *Cell) Renew(m Mint, expiry int64, bare bool) (next, delta *Cell, dot vc
 		// The new version takes the old timestamp, so that concurrent writes win against it.
 		m.Time = cmp.Or(winner.Version.Time, m.Time)
 		return c.Put(m, Write{Value: winner.Value, Expiry: expiry})
-	case !bare && !next.IsLarge():
+	case !bare && !next.IsHead():
 		delta = next
 	}
 	return next, delta, winner.Version.Dot, nil
@@ -53,7 +53,7 @@ func (c *Cell) FreeValues() (delta *Cell) {
 			renewals = append(renewals, v.bareRenewal())
 		}
 	}
-	if delta = NewCell(renewals, nil); c.IsLarge() || Merge(c, delta).End() > LongAgo {
+	if delta = NewCell(renewals, nil); c.IsHead() || Merge(c, delta).End() > LongAgo {
 		return nil
 	}
 	return delta

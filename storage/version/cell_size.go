@@ -57,7 +57,7 @@ func (c *Cell) Footprint() int {
 	if c.IsExcerpt() {
 		n += len(c.Versions[0].Value)
 	}
-	if !c.IsLarge() {
+	if !c.IsHead() {
 		return n
 	}
 	for i := range c.loaded {
@@ -100,7 +100,7 @@ func (c *Cell) GrowsWith(w *Cell) bool {
 		}
 	}
 	fields := c.fields()
-	if c.IsLarge() {
+	if c.IsHead() {
 		fields = c.loaded
 	}
 	for _, f := range w.fields() {

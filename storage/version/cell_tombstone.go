@@ -23,7 +23,7 @@ func (c *Collection) MayHaveDeadFields() bool {
 func (c *Cell) HasDead(now int64) bool {
 	return !c.hasSiblings(now) || c.Collection != nil && (c.dead > 0 || slices.ContainsFunc(c.kinds, func(k kindCount) bool {
 		before := c.hiddenBefore(k.kind, now)
-		if c.IsLarge() && before == c.earliestBegin() { // a sweep does not raise a head's oldest timestamp
+		if c.IsHead() && before == c.earliestBegin() { // a sweep does not raise a head's oldest timestamp
 			return k.fields > k.visible
 		}
 		return k.fields > 0 && k.oldest < before

@@ -130,7 +130,7 @@ func (c *Cell) NeedsAll(now int64, e *Edit, seen *Context) bool {
 	if e != nil && e.IgnoresExpiry {
 		now = 0
 	}
-	return c.IsLarge() && (c.VisibleCountUnknown(now) || c.needsFieldNames() && c.replacedBy(now, e) ||
+	return c.IsHead() && (c.VisibleCountUnknown(now) || c.needsFieldNames() && c.replacedBy(now, e) ||
 		seen != nil && !c.isCoveredBy(seen.Past.Without(seen.Missing)))
 }
 

@@ -9,7 +9,7 @@ func mergeCollections(a, b *Cell) *Cell {
 		return mergeSummaries(a, b)
 	case b.NumFields() >= manyFields && b.Supersedes(a):
 		return b
-	case a.IsLarge():
+	case a.IsHead():
 		return a.mergeIntoHead(b)
 	}
 	if a.isReplacedBy(b) {

@@ -16,7 +16,7 @@ import (
 
 // Whole returns the whole cell of a head into which all fields were loaded.
 func (c *Cell) Whole() *Cell {
-	if !c.IsLarge() {
+	if !c.IsHead() {
 		return c
 	}
 	return c.Join(c.Loaded())
@@ -36,7 +36,7 @@ func (c *Cell) FieldDelta(fields []Field) *Cell {
 
 // WithoutLoaded returns the head without its loaded fields.
 func (c *Cell) WithoutLoaded() *Cell {
-	if !c.IsLarge() || c.loaded == nil && c.intervals == nil && c.result == nil {
+	if !c.IsHead() || c.loaded == nil && c.intervals == nil && c.result == nil {
 		return c
 	}
 	return c.cloneHead()

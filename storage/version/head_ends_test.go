@@ -22,7 +22,7 @@ type splitList struct {
 // give returns the head with its ends, and the fields that a merge of d needs.
 func (l *splitList) give(d *Cell) *Cell {
 	head := l.head
-	if !head.IsLarge() {
+	if !head.IsHead() {
 		return head
 	}
 	if head.AsSequence().LacksEnd(0) || head.AsSequence().LacksEnd(1) {
@@ -49,7 +49,7 @@ func (l *splitList) give(d *Cell) *Cell {
 
 // take stores what a merge has made.
 func (l *splitList) take(next *Cell) {
-	if !next.IsLarge() {
+	if !next.IsHead() {
 		if l.head, l.rows = next, nil; next.NumFields() > 2 {
 			l.head, l.rows = next.Split(2)
 		}
@@ -182,7 +182,7 @@ func checkEnds(t *rapid.T, head, whole *Cell) {
 	if head.Digest() != whole.Digest() {
 		t.Fatal("the digests differ")
 	}
-	if !head.IsLarge() {
+	if !head.IsHead() {
 		return
 	}
 	want, _ := whole.View(1)

@@ -33,7 +33,7 @@ func NewPagedMerge(copies []Copy) *PagedMerge {
 	m := &PagedMerge{copies: slices.Clone(copies)}
 	var all vclock.DotSet
 	for i, c := range copies {
-		if !c.Cell.IsLarge() {
+		if !c.Cell.IsHead() {
 			m.copies[i].Walk = c.Cell.walkOwnFields
 		}
 		all = all.Union(c.Cell.observed())
@@ -159,7 +159,7 @@ func (m *PagedMerge) mergeField(name *Field, stored []*Field) Field {
 		if stored[i] != nil {
 			state = *stored[i]
 		}
-		if own := c.Cell.fields(); c.Cell.IsLarge() || stored[i] == nil {
+		if own := c.Cell.fields(); c.Cell.IsHead() || stored[i] == nil {
 			switch at, found := search(own, name); {
 			case found && stored[i] == nil:
 				state = own[at]

@@ -55,7 +55,7 @@ func (c *Cell) WithFirstPosition(position []byte) *Cell {
 }
 
 // IsSortedSet reports whether the cell is the head of a large sorted set.
-func (c *Cell) IsSortedSet() bool { return c.IsLarge() && c.Kind() == SortedSet }
+func (c *Cell) IsSortedSet() bool { return c.IsHead() && c.Kind() == SortedSet }
 
 // NumMembers returns how many members of a large sorted set are visible.
 func (c *Cell) NumMembers() int { return int(c.of(SortedSet).visible) }
@@ -70,7 +70,7 @@ const (
 // HasOrderRows reports whether the cell is the head of a sorted set, or of a hash with fields that
 // expire.
 func (c *Cell) HasOrderRows() bool {
-	return c.IsSortedSet() || c.IsLarge() && c.FieldExpiries().Fields > 0
+	return c.IsSortedSet() || c.IsHead() && c.FieldExpiries().Fields > 0
 }
 
 // AppendOrderPosition appends to dst the score position or the expiry position of f in the

@@ -24,7 +24,7 @@ func (c *Cell) spilledDots() vclock.DotSet {
 }
 
 // HasSpilledPasts reports whether the cell is a head that has spilled Pasts.
-func (c *Cell) HasSpilledPasts() bool { return c.IsLarge() && len(c.spilledDots()) > 0 }
+func (c *Cell) HasSpilledPasts() bool { return c.IsHead() && len(c.spilledDots()) > 0 }
 
 // appendSpilled appends the field that stands for spilled Pasts, if they have any dots.
 func appendSpilled(fields []Field, dots vclock.DotSet) []Field {

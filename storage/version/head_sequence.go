@@ -14,7 +14,7 @@ func (c *Cell) AsSequence() SequenceHead { return SequenceHead{c} }
 
 // HasEnds reports whether the cell is the head of a large list or stream.
 func (c *Cell) HasEnds() bool {
-	return c.IsLarge() && c.Kind().isOrdered() && (c.of(List).fields == 0 || c.of(Stream).fields == 0)
+	return c.IsHead() && c.Kind().isOrdered() && (c.of(List).fields == 0 || c.of(Stream).fields == 0)
 }
 
 // IsAtEnd reports whether a head's end caches tell if an element exists, so that its row need

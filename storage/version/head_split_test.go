@@ -22,7 +22,7 @@ type twice struct {
 // ready returns what the second replica runs a change on (replica.CellTx).
 func (s *twice) ready(p Projection, now int64, e *Edit, seen *Context) *Cell {
 	c := s.cut.head
-	if !c.IsLarge() {
+	if !c.IsHead() {
 		return c
 	}
 	if c = c.With(s.cut.some(p.Fields())); c.VisibleCountUnknown(now) || c.NeedsAll(now, e, seen) {
@@ -34,7 +34,7 @@ func (s *twice) ready(p Projection, now int64, e *Edit, seen *Context) *Cell {
 // reader returns what a reader of a projection gets.
 func (s *twice) reader(p Projection, now int64) *Cell {
 	c := s.cut.head
-	if !c.IsLarge() {
+	if !c.IsHead() {
 		return c
 	}
 	if c.VisibleCountUnknown(now) {
@@ -151,7 +151,7 @@ func (w *twiceWorld) check(r *twice) {
 	if r.cut.head.Digest() != r.whole.Digest() {
 		w.fail("the digests differ")
 	}
-	if h := r.cut.head; h.IsLarge() {
+	if h := r.cut.head; h.IsHead() {
 		same := h.dead == r.whole.dead && h.counters == r.whole.counters && h.bytes == r.whole.bytes &&
 			h.FieldExpiries() == r.whole.FieldExpiries()
 		for k := Hash; k < knownKinds; k++ {
@@ -172,7 +172,7 @@ func (w *twiceWorld) checkLength(r *twice, now int64) {
 	readHash(w.T, r.whole, now)
 	v, ok := r.whole.View(now)
 	h := r.cut.head
-	if !h.IsLarge() || h.VisibleCountUnknown(now) {
+	if !h.IsHead() || h.VisibleCountUnknown(now) {
 		return
 	}
 	for _, c := range []*Cell{r.cut.counted(now), h.With(r.cut.some(r.whole.Fields))} {

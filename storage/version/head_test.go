@@ -31,7 +31,7 @@ func (s *splitCell) some(of []Field) (out []Field) {
 }
 
 func (s *splitCell) whole() *Cell {
-	if !s.head.IsLarge() {
+	if !s.head.IsHead() {
 		return s.head
 	}
 	return s.head.Join(s.some(slices.Collect(maps.Values(s.fields))))
@@ -60,7 +60,7 @@ func (s *splitCell) counted(now int64) *Cell {
 // store stores the result of a merge, and splits it if possible.
 func (s *splitCell) store(c *Cell) {
 	switch {
-	case c.IsLarge():
+	case c.IsHead():
 		for _, f := range c.Loaded() {
 			if delete(s.fields, string(f.Name)); len(f.Live)+len(f.Contributions) > 0 {
 				s.fields[string(f.Name)] = f
@@ -86,7 +86,7 @@ func (s *splitCell) store(c *Cell) {
 
 func (s *splitCell) merge(d *Cell) {
 	c := s.head
-	if c.IsLarge() {
+	if c.IsHead() {
 		names, all := c.FieldsToMerge(d)
 		if c = c.With(s.some(names)); all {
 			c = s.whole()
@@ -109,7 +109,7 @@ func TestSplitCollections(t *testing.T) {
 			if rapid.IntRange(0, 2).Draw(t, "a part") == 0 { // that was read elsewhere
 				d = Projection{Names: [][]byte{[]byte(rapid.SampledFrom(someFields).Draw(t, "name"))}}.of(d)
 			}
-			if h := stored.head; h.IsLarge() && h.mergesByName(d) {
+			if h := stored.head; h.IsHead() && h.mergesByName(d) {
 				names, all := h.fieldsToMergeSlow(d)
 				if all || !slices.EqualFunc(names, d.Fields, func(f, g Field) bool { return compareFields(&f, &g) == 0 }) {
 					t.Fatalf("%s\na merge of %+v into %+v needs %v, %t", strings.Join(w.log, "\n"), d, h, names, all)
@@ -123,7 +123,7 @@ func TestSplitCollections(t *testing.T) {
 			if stored.head.Digest() != whole.Digest() {
 				t.Fatalf("%s\nthe digests differ:\n%+v %+v\n%+v %+v", strings.Join(w.log, "\n"), stored.head, stored.head.Collection, whole, whole.Collection)
 			}
-			if read, err := DecodeCell(stored.head.Bytes()); err != nil || stored.head.IsLarge() && read.bytes != whole.bytes {
+			if read, err := DecodeCell(stored.head.Bytes()); err != nil || stored.head.IsHead() && read.bytes != whole.bytes {
 				t.Fatalf("%s\nthe head reads as %+v: %v", strings.Join(w.log, "\n"), read, err)
 			}
 			v, ok := whole.View(1)

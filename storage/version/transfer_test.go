@@ -60,14 +60,14 @@ func (r *paged) forget() {
 
 func (r *paged) merge(t told) {
 	c, d := r.cut.head, t.cell
-	if c.IsLarge() {
+	if c.IsHead() {
 		names, all := c.FieldsToMerge(d)
 		if c = c.With(r.cut.some(names)); all {
 			c = r.cut.whole()
 		}
 	}
 	r.hears(t)
-	if r.last != nil && c.IsLarge() {
+	if r.last != nil && c.IsHead() {
 		d = c.FilterLate(d, r.theirs, r.last)
 	}
 	r.cut.store(Merge(c, d).State())
@@ -115,13 +115,13 @@ func (w *pagedWorld) takeIn(i int) {
 	if r.theirs == nil {
 		r.from = w.one("takes in", len(w.replicas))
 		other := w.replicas[r.from]
-		if r.from == i || !other.cut.head.IsLarge() {
+		if r.from == i || !other.cut.head.IsHead() {
 			return
 		}
 		r.theirs, r.answer = other.cut.head.WithoutLoaded(), other.whole
 		w.log = append(w.log, fmt.Sprintf("%d takes in %d", i, r.from))
 		r.merge(told{r.theirs.KeyDelta(), r.theirs.KeyDelta()})
-		if !r.cut.head.IsLarge() {
+		if !r.cut.head.IsHead() {
 			r.forget()
 			return
 		}

@@ -113,7 +113,7 @@ func readCells(s *storage.Store, from, to []byte, take func(row []byte, cell *ve
 		if err == nil {
 			cell, err = version.DecodeCell(bytes.Clone(value))
 		}
-		if err == nil && cell.IsLarge() {
+		if err == nil && cell.IsHead() {
 			cell, err = join(s, row, cell)
 		}
 		if err == nil {

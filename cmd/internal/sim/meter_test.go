@@ -87,7 +87,7 @@ func (s *siteRun) storedAt(node string) (r reading, digest uint64) {
 				return true, err
 			}
 			cell, err := version.DecodeCell(bytes.Clone(value))
-			if digest ^= cell.Digest(); cell.IsLarge() {
+			if digest ^= cell.Digest(); cell.IsHead() {
 				r[headBytes] = max(r[headBytes], len(value))
 			}
 			return true, err

@@ -83,7 +83,7 @@ func (g *merger) writeMerged(ctx context.Context, key rdbfile.Key, copies []keyC
 		switch {
 		case c.cell == nil:
 			return &damagedError{c}
-		case !c.cell.IsLarge():
+		case !c.cell.IsHead():
 			g.cells = append(g.cells, c.cell)
 		case !slices.ContainsFunc(heads, func(h keyCopy) bool { return h.cell.Digest() == c.cell.Digest() }):
 			heads = append(heads, c)

@@ -108,7 +108,7 @@ func delStep(tx *command.Tx, c *command.Call, _ int) (existed command.Reply, res
 // drainStep removes the fields of one page. The arguments are a key and a position. The removal of a counter
 // can leave a row, so each step has to go on behind the last.
 func drainStep(tx *command.Tx, c *command.Call, _ int) (_ command.Reply, rest [][]byte) {
-	if !tx.Cell().IsLarge() || !tx.Cell().HasCounterFields() {
+	if !tx.Cell().IsHead() || !tx.Cell().HasCounterFields() {
 		tx.DeleteIfAny()
 		return command.Int(0), nil
 	}

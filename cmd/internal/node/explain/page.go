@@ -130,7 +130,7 @@ func (e *Explainer) localPage(q pageRequest) (page, error) {
 		return page{}, err
 	}
 	now := e.now().UnixMilli()
-	if own.IsLarge() && q.Dot.IsZero() {
+	if own.IsHead() && q.Dot.IsZero() {
 		if _, alive := own.View(now); alive {
 			return e.largePage(q, now)
 		}
@@ -191,7 +191,7 @@ func (e *Explainer) largePage(q pageRequest, now int64) (p page, err error) {
 	defer func() { err = errors.Join(err, snapshot.Err(), snapshot.Close()) }()
 	view, alive := snapshot.Head().View(now)
 	switch {
-	case !alive || !snapshot.Head().IsLarge(): // it has been replaced meanwhile
+	case !alive || !snapshot.Head().IsHead(): // it has been replaced meanwhile
 		if p, ok := pageOfCell(snapshot.Head(), q, now); ok {
 			return p, nil
 		}
