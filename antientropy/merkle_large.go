@@ -54,7 +54,7 @@ func (e *Exchange) pullCollection(ctx context.Context, from *remoteTree, k wire.
 // the peer could tell them. That is so if the collection has just been pulled from another owner, and
 // it is then not pulled again (invariant: repair costs what differs).
 func (e *Exchange) mergeRecentWrites(ctx context.Context, from *remoteTree, k wire.Key) (merged bool, err error) {
-	local, err := e.store.Outline(k)
+	local, err := e.store.GetShallow(k)
 	if err != nil || !local.IsHead() {
 		return false, err
 	}
@@ -121,7 +121,7 @@ func (r *remoteTree) readStray(ctx context.Context, k wire.Key) (*version.Cell, 
 // was written recently, it waits a while for that write to arrive.
 func (e *Exchange) waitForInFlightWrite(ctx context.Context, from *remoteTree, k wire.Key) (here bool, err error) {
 	for n := time.Duration(0); ; n++ {
-		local, err := e.store.Outline(k)
+		local, err := e.store.GetShallow(k)
 		if err != nil || local.HasSpilledPasts() || local.IsHead() && local.NumFields() > e.store.Knobs.HeadFields {
 			return false, err
 		}

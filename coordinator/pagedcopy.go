@@ -57,16 +57,16 @@ func (c *pagedCopy) try(t *txn.Txn) error {
 	if err := t.LockForCopy(pages.Slots()); err != nil {
 		return err
 	}
-	states, err := c.step(pages.Reads(command.Watch)...) // first, so that they cover the outlines too
+	states, err := c.step(pages.Reads(command.Watch)...) // first, so that they cover the summaries too
 	if err != nil {
 		return err
 	}
-	outlines, err := c.step(pages.Reads(command.Outline)...)
+	summaries, err := c.step(pages.Reads(command.Summary)...)
 	if err != nil {
 		return err
 	}
 	var copies bool
-	if c.reply, copies, err = pages.Plan(states, outlines); err != nil || !copies {
+	if c.reply, copies, err = pages.Plan(states, summaries); err != nil || !copies {
 		return err
 	}
 	if !pages.HasPages() {

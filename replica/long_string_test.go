@@ -92,7 +92,7 @@ func TestLongStrings(t *testing.T) {
 				}
 			}
 			page, errScan := g.Scan(t.Context(), wire.ScanRequest{First: k.Slot, Last: k.Slot})
-			outline, errOutline := g.Outline(k)
+			outline, errOutline := g.GetShallow(k)
 			if err = errors.Join(err, errScan, errOutline); err != nil {
 				t.Fatal(err)
 			}

@@ -108,7 +108,7 @@ func (r forPeers) AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.A
 		cell, known = r.cachedWithHints(q.Key)
 	}
 	if !known {
-		cell, known = r.outlineFor(&q, stripped, onlyCached)
+		cell, known = r.shallowFor(&q, stripped, onlyCached)
 	}
 	if !known && !onlyCached {
 		cell, err = r.headWithHints(q.Key)
@@ -157,9 +157,9 @@ func answerWith(cell *version.Cell) wire.Answer {
 	return wire.Answer{Status: wire.Found, Cell: cell}
 }
 
-// outlineFor reads a cell without the value of a long string. ok is false if the answer to a query may need
+// shallowFor reads a cell without the value of a long string. ok is false if the answer to a query may need
 // more than that.
-func (r forPeers) outlineFor(q *wire.Query, stripped, onlyCached bool) (cell *version.Cell, ok bool) {
+func (r forPeers) shallowFor(q *wire.Query, stripped, onlyCached bool) (cell *version.Cell, ok bool) {
 	switch {
 	case r.hasHints(q.Key.Slot):
 	case onlyCached:
@@ -167,7 +167,7 @@ func (r forPeers) outlineFor(q *wire.Query, stripped, onlyCached bool) (cell *ve
 		cell = r.cache.Outline(r.cache.Key(rowkey.AppendCell(buf[:0], q.Key.Slot, q.Key.DB, q.Key.Key)))
 	default:
 		var err error
-		if cell, err = r.Outline(q.Key); cell == nil {
+		if cell, err = r.GetShallow(q.Key); cell == nil {
 			return nil, err == nil // the read of the whole cell reports an error
 		}
 	}

@@ -49,8 +49,8 @@ func (r *Reader) Get(k wire.Key) (*version.Cell, error) {
 // Head is Get, but returns only the head of a large collection. A head must not be merged.
 func (r *Reader) Head(k wire.Key) (*version.Cell, error) { return r.get(nil, k) }
 
-// Outline is [Reader.Head], but may return only the outline of a long string.
-func (r *Reader) Outline(k wire.Key) (*version.Cell, error) {
+// GetShallow is [Reader.Head], but may return only the outline of a long string. So it reads one row at most.
+func (r *Reader) GetShallow(k wire.Key) (*version.Cell, error) {
 	var buf [128]byte
 	key := r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key))
 	cell, ok, ticket := r.cache.Get(key)
@@ -197,7 +197,7 @@ func (r *Reader) getExcerpt(k wire.Key, wanted version.ByteRange) (*version.Cell
 	if excerpt := r.cache.Excerpt(key, wanted); excerpt != nil {
 		return excerpt, nil
 	}
-	cell, err := r.Outline(k)
+	cell, err := r.GetShallow(k)
 	if lacksBytes(cell, wanted) {
 		cell, err = r.get(nil, k)
 	}

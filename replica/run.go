@@ -122,7 +122,7 @@ func New(o Options) *Replica {
 		Replica: forPeers{r}, Store: o.Store, Tree: r.Tree, Scanner: r.Scanner, ErrorCode: errorCode,
 		Unconfirmed: &r.Unconfirmed, Pace: o.Pace, Log: o.Logger, Panics: o.Panics, Knobs: &r.Knobs,
 	})
-	r.bigKeys = bigkeys.New(bigkeys.Options{Store: o.Store, Head: r.Outline, Throttle: r.server.Throttle, Now: r.now, Log: o.Logger})
+	r.bigKeys = bigkeys.New(bigkeys.Options{Store: o.Store, Head: r.GetShallow, Throttle: r.server.Throttle, Now: r.now, Log: o.Logger})
 	for i := range o.Lanes {
 		r.lanes = append(r.lanes, newLane(r, r.maintainer.Writer(i)))
 	}

@@ -208,7 +208,7 @@ func (w *Workspace) compareKeys(l *lane) error {
 		if k.fetched || k.seen && k.groups == groups {
 			continue
 		}
-		cell, err := w.r.Outline(k.Key)
+		cell, err := w.r.GetShallow(k.Key)
 		if err != nil {
 			return err
 		}

@@ -156,7 +156,7 @@ func (c *Collector) readHeads(ctx context.Context, r *ring.Ring, all []*sweep) e
 // readHeadsAt returns an owner's stripped cells of at least the first key.
 func (c *Collector) readHeadsAt(ctx context.Context, owner string, all []*sweep) (heads []*version.Cell, err error) {
 	if owner == c.opts.Self {
-		head, err := c.store.Outline(all[0].key)
+		head, err := c.store.GetShallow(all[0].key)
 		return []*version.Cell{head.Stripped()}, err
 	}
 	body, _, err := peer.Ask(ctx, c.peers, owner, peer.KindRead, wire.AppendRead(nil, queriesOf(all), true), callLimit)

@@ -298,7 +298,7 @@ func (w *Queues) checkKeys(keys []waitq.Key) {
 			continue
 		}
 		key := wire.Key{Slot: k.Slot, DB: k.DB, Key: []byte(k.Name)}
-		cell, err := w.replica.Outline(key)
+		cell, err := w.replica.GetShallow(key)
 		if err == nil && !cell.IsHead() {
 			cell, err = w.replica.GetWithHints(key)
 		}

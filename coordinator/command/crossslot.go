@@ -118,7 +118,7 @@ func (a *CrossSlot) Writes() (commands []Request) {
 		if i == 0 && tx.resolved && !tx.found {
 			flags = changeIfMissing
 		}
-		if l.change.Kind == replica.Delete && !a.copies[l.key].complete { // an outline lacks the full causal context
+		if l.change.Kind == replica.Delete && !a.copies[l.key].complete { // a summary lacks the full causal context
 			commands = append(commands, Request{to.DB, [][]byte{[]byte("del"), to.Key}})
 			continue
 		}

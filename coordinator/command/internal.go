@@ -21,7 +21,7 @@ import (
 const (
 	// Steps of cross-slot commands (crossslot.go, partialcopy.go).
 	Cell    = "dynaring.cell"
-	Outline = "dynaring.outline"
+	Summary = "dynaring.outline"
 	Probe   = "dynaring.probe"
 	Select  = "dynaring.select"
 	Change  = "dynaring.change"
@@ -63,8 +63,8 @@ var internalCommands = []Command{
 		NeedsAll: true, CopiesKey: true, ReturnsCell: true, ReadsSlotTogether: true, Handler: cellOf,
 	},
 	{
-		Spec: spec.Spec{Name: Outline, Arity: 2}, Internal: true,
-		Needs: headFirst, NeedsBytes: NoBytes, ReadsSlotTogether: true, Handler: outlineOf,
+		Spec: spec.Spec{Name: Summary, Arity: 2}, Internal: true,
+		Needs: headFirst, NeedsBytes: NoBytes, ReadsSlotTogether: true, Handler: summaryOf,
 	},
 	{
 		Spec: spec.Spec{Name: Probe, Arity: -4}, Internal: true,

@@ -46,7 +46,7 @@ func (p *PagedCopy) Slots() (slots []uint16) {
 	return slots
 }
 
-// Reads returns the requests that read the keys with an internal command: first [Watch], then [Outline].
+// Reads returns the requests that read the keys with an internal command: first [Watch], then [Summary].
 func (p *PagedCopy) Reads(name string) (reads []Request) {
 	for key := range p.command.keys {
 		reads = append(reads, p.request(name, key))
@@ -54,13 +54,13 @@ func (p *PagedCopy) Reads(name string) (reads []Request) {
 	return reads
 }
 
-// Plan runs the command's handler on the outlines of the keys, and returns its reply. copies is false if
+// Plan runs the command's handler on the summaries of the keys, and returns its reply. copies is false if
 // the command changes nothing.
-func (p *PagedCopy) Plan(states, outlines []Reply) (reply Reply, copies bool, err error) {
+func (p *PagedCopy) Plan(states, summaries []Reply) (reply Reply, copies bool, err error) {
 	for i := range states {
 		p.states = append(p.states, states[i].Bytes())
 	}
-	reply, err = p.command.Run(outlines)
+	reply, err = p.command.Run(summaries)
 	return reply, len(p.command.changes) > 0, err
 }
 

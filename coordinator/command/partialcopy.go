@@ -12,20 +12,20 @@ import (
 // This file lets a [CrossSlot] command copy only what it needs of large keys, with three
 // internal commands:
 //
-//	Outline  for a key that is only replaced or tested, or whose size decides what is loaded
+//	Summary  for a key that is only replaced or tested, or whose size decides what is loaded
 //	Probe    for some members of a set or sorted set (operands.go)
 //	Select   runs ZRANGESTORE or a GEO search at the source key, and returns the members to store
 //
-// Outline and Probe answer either as Cell does, or with an array that holds an outline: the
+// Summary and Probe answer either as Cell does, or with an array that holds a summary: the
 // cell without its values and fields.
 
-// maxOutlineBytes is the size up to which Outline answers the whole cell, which saves a second read.
-const maxOutlineBytes = 64 << 10
+// maxSummaryBytes is the size up to which Summary answers the whole cell, which saves a second read.
+const maxSummaryBytes = 64 << 10
 
 // keyCopy describes the copy of a key.
 type keyCopy struct {
 	size     int  // elements at the first read; fixed, so that every run picks the same driver
-	complete bool // the cell has all that the handler needs; otherwise it is an outline
+	complete bool // the cell has all that the handler needs; otherwise it is a summary
 }
 
 // keyFetch is a request that reads more of a key.
@@ -43,7 +43,7 @@ func (a *CrossSlot) firstRead(key int) [][]byte {
 	case key == a.sourceKey(c.Command):
 		return append([][]byte{[]byte(Select), a.keys[key].Key}, c.Args...)
 	case key == replaced || c.LoadsOperands || c.NeedsBytes != nil:
-		name = Outline
+		name = Summary
 	}
 	return [][]byte{[]byte(name), a.keys[key].Key}
 }
@@ -78,14 +78,14 @@ func (l *deferredWrite) Load(part version.Projection) error {
 	return nil
 }
 
-func outlineOf(tx *Tx, c *Call) Reply {
-	if !tx.Exists() || !tx.cell.IsHead() && !tx.cell.IsExcerpt() && tx.cell.Size() <= maxOutlineBytes {
+func summaryOf(tx *Tx, c *Call) Reply {
+	if !tx.Exists() || !tx.cell.IsHead() && !tx.cell.IsExcerpt() && tx.cell.Size() <= maxSummaryBytes {
 		return cellOf(tx, c)
 	}
-	return tx.outline()
+	return tx.summary()
 }
 
-func (tx *Tx) outline() Reply { return Array(Bulk(tx.cell.Stripped().Bytes())) }
+func (tx *Tx) summary() Reply { return Array(Bulk(tx.cell.Stripped().Bytes())) }
 
 // parseProbe checks the arguments of Probe: a key, its kind, and member names.
 func parseProbe(c *Call) error {
@@ -100,11 +100,11 @@ func probeProjection(c *Call) version.Projection {
 }
 
 // probe answers a new cell with those of the named members that exist, or null if none does. If
-// the key's type has changed, it answers the outline.
+// the key's type has changed, it answers the summary.
 func probe(tx *Tx, c *Call) Reply {
 	kind, exists := tx.Kind()
 	if exists && kind != version.Kind(c.Args[2][0]) {
-		return tx.outline()
+		return tx.summary()
 	}
 	v, e := tx.Collection(kind), version.Edit{Kind: kind}
 	for _, name := range c.Args[3:] {

@@ -49,7 +49,7 @@ type Replica interface {
 	LiveBytes(now int64) (bytes int64, exact bool)
 	StoredBytes() int64
 	SlotBytes(slot uint16) int64
-	Outline(key wire.Key) (*version.Cell, error)
+	GetShallow(key wire.Key) (*version.Cell, error)
 	PendingHints(key wire.Key) int
 	Warm(keys iter.Seq[wire.Key])
 }
@@ -242,7 +242,7 @@ func (e *Evictor) evictBatch(ctx context.Context, s *maxdata.Settings, bytes int
 func (e *Evictor) dropChanged(keys []victim) []victim {
 	e.warmKeys(keys)
 	return slices.DeleteFunc(keys, func(v victim) bool {
-		cell, err := e.opts.Replica.Outline(v.key)
+		cell, err := e.opts.Replica.GetShallow(v.key)
 		return err == nil && cell.Digest() != v.digest
 	})
 }

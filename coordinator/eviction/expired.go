@@ -44,7 +44,7 @@ func (e *Evictor) purgeEvicted(ctx context.Context) {
 		var keys []victim
 		for ; len(e.evicted) > 0 && len(keys) < maxBatchKeys && time.Since(e.evicted[0].at) >= replicationTime; e.evicted = e.evicted[1:] {
 			for _, v := range e.evicted[0].keys {
-				if cell, err := e.opts.Replica.Outline(v.key); err == nil && command.IsLongExpired(cell, e.now()) {
+				if cell, err := e.opts.Replica.GetShallow(v.key); err == nil && command.IsLongExpired(cell, e.now()) {
 					v.digest = cell.Digest()
 					keys = append(keys, v)
 				}

@@ -103,7 +103,7 @@ func (e *Evictor) isCovered(scope ring.Scope, key wire.Key) bool {
 	if scope.Suspension == nil {
 		return true
 	}
-	cell, err := e.opts.Replica.Outline(key)
+	cell, err := e.opts.Replica.GetShallow(key)
 	return err == nil && cell != nil && scope.Covers(cell)
 }
 

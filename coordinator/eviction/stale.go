@@ -72,7 +72,7 @@ func (e *Evictor) probeReplica(ctx context.Context, s *maxdata.Settings) error {
 	_ = e.repairKeys(ctx, b.victims)
 	freed := int64(0)
 	for _, v := range b.victims {
-		if cell, err := e.opts.Replica.Outline(v.key); err == nil {
+		if cell, err := e.opts.Replica.GetShallow(v.key); err == nil {
 			freed += v.bytes - merkle.DataBytes(rowkey.AppendCell(nil, v.key.Slot, v.key.DB, v.key.Key), cell)
 		}
 	}

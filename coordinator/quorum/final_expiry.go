@@ -39,7 +39,7 @@ func (b *batch) confirmExpiries(ctx context.Context) {
 			continue
 		}
 		p := v.Ring.Lookup(key.Slot)
-		if head, err := b.q.replica.Outline(key); err == nil && !p.Changing() && slices.Contains(p.Owners, b.q.router.Self()) {
+		if head, err := b.q.replica.GetShallow(key); err == nil && !p.Changing() && slices.Contains(p.Owners, b.q.router.Self()) {
 			queries, states = append(queries, wire.Query{Key: key, Digest: head.Digest(), Observed: head.Observed()}), append(states, op.key)
 		}
 	}

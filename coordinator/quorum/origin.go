@@ -40,7 +40,7 @@ func (q *Quorums) coversOrigin(p *ring.Preference, key wire.Key, origin string, 
 	if !held.Known && held.Leaf == 0 || !OriginCounts(p, origin) {
 		return false
 	}
-	own, err := q.replica.Outline(key)
+	own, err := q.replica.GetShallow(key)
 	if err != nil {
 		return false
 	}

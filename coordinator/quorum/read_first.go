@@ -71,7 +71,7 @@ func (q *Quorums) isBehind(w *Write) bool {
 	if w.Seen == nil {
 		return false
 	}
-	head, err := q.replica.Outline(key)
+	head, err := q.replica.GetShallow(key)
 	return err == nil && !head.HasObserved(w.Seen)
 }
 

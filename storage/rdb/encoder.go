@@ -16,27 +16,27 @@ const pagedNodeEntries = 16
 
 var errNodeSize = errors.New("consecutive entries of a stream exceed the 4 GiB of a listpack")
 
-// Outline is what a file has to say of a value before its elements.
-type Outline struct {
+// Prologue is what a file has to say of a value before its elements.
+type Prologue struct {
 	Kind        Kind
 	Count       int          // of elements, fields or entries; a string counts as one
 	Expiries    ExpiryList   // of a Hash
 	Idempotence *Idempotence // of a Stream
 }
 
-// OutlineOf returns the outline of a whole value.
-func OutlineOf(v Value) Outline {
-	o := Outline{Kind: v.Kind, Count: v.Len()}
+// PrologueOf returns the prologue of a whole value.
+func PrologueOf(v Value) Prologue {
+	p := Prologue{Kind: v.Kind, Count: v.Len()}
 	switch v.Kind {
 	case String:
-		o.Count = 1
+		p.Count = 1
 	case Stream:
-		o.Idempotence = v.Stream.Idempotence
+		p.Idempotence = v.Stream.Idempotence
 	}
 	for _, expiry := range v.Expiries {
-		o.Expiries.Add(expiry)
+		p.Expiries.Add(expiry)
 	}
-	return o
+	return p
 }
 
 // Encoder encodes a value for an RDB file, page by page.
@@ -58,16 +58,16 @@ type Encoder struct {
 
 // Prepare starts a value for a file of an RDB version, 10 or later. It returns the value's type
 // code, and what that type leaves out.
-func (e *Encoder) Prepare(o *Outline, version int) (code byte, annex Annex) {
-	*e = Encoder{kind: o.Kind, count: o.Count}
-	if o.Expiries.earliest != 0 && version >= redis74 {
-		e.earliest, e.expiries.Reader = o.Expiries.earliest, codec.Read(o.Expiries.packed)
+func (e *Encoder) Prepare(p *Prologue, version int) (code byte, annex Annex) {
+	*e = Encoder{kind: p.Kind, count: p.Count}
+	if p.Expiries.earliest != 0 && version >= redis74 {
+		e.earliest, e.expiries.Reader = p.Expiries.earliest, codec.Read(p.Expiries.packed)
 		return typeHashMetadata, annex
 	}
-	if annex.FieldExpiries = o.Expiries.packed; o.Idempotence != nil {
-		annex.Idempotence = o.Idempotence.Append(nil)
+	if annex.FieldExpiries = p.Expiries.packed; p.Idempotence != nil {
+		annex.Idempotence = p.Idempotence.Append(nil)
 	}
-	return o.Kind.Type(), annex
+	return p.Kind.Type(), annex
 }
 
 // AppendHeader appends what precedes the elements.
@@ -85,7 +85,7 @@ func (e *Encoder) AppendHeader(dst []byte) []byte {
 
 // AppendPage appends the next elements. The last page of a stream also has its ids and groups,
 // which must not change until End. Nothing else of a page is kept. Field expiries are those of
-// the outline.
+// the prologue.
 func (e *Encoder) AppendPage(dst []byte, page Value) ([]byte, error) {
 	n := page.Len()
 	if page.Kind == String {

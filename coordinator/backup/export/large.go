@@ -71,15 +71,15 @@ func (g *merger) writeLarge(ctx context.Context, key rdbfile.Key, heads []keyCop
 	key.Expiry, view = view.Expiry(), view.WithSource(merged)
 	empty, fields := datatype.Of(view.Kind).DumpWithoutElements(view, g.now), visibleFields(view, merged)
 
-	// The file has the outline of the value first. Reading all elements before writing any also
+	// The file has the prologue of the value first. Reading all elements before writing any also
 	// means that the key can be read again from others if a member is lost.
 	spooled := spool{tempFile: g.tempFile}
 	defer spooled.close()
-	outline := rdb.OutlineOf(empty)
+	prologue := rdb.PrologueOf(empty)
 	for f, value := range fields {
 		spooled.add(f.Name[1:], value)
-		if outline.Count++; view.Kind == version.Hash {
-			outline.Expiries.Add(view.ExpiryOf(f))
+		if prologue.Count++; view.Kind == version.Hash {
+			prologue.Expiries.Add(view.ExpiryOf(f))
 		}
 		if err := g.yieldSometimes(); err != nil {
 			return err
@@ -92,7 +92,7 @@ func (g *merger) writeLarge(ctx context.Context, key rdbfile.Key, heads []keyCop
 	if !spooled.isComplete() { // the disk is full, so the members are read a second time
 		all = elementsOf(fields)
 	}
-	err := g.writePages(key, outline, empty, all, func() error { return cmp.Or(reader.err, spooled.readErr) })
+	err := g.writePages(key, prologue, empty, all, func() error { return cmp.Or(reader.err, spooled.readErr) })
 	if err != nil && errors.Is(err, reader.err) { // it must not be taken for one after which to go on
 		return command.Fault(fmt.Sprintf("ERR in the middle of the key %.128q: %v: try again", key.Name, err))
 	}
@@ -121,8 +121,8 @@ func elementsOf(fields iter.Seq2[*version.Field, []byte]) elements {
 
 // writePages writes a collection. empty is the collection without its elements.
 // readErr says why all has ended early.
-func (g *merger) writePages(key rdbfile.Key, outline rdb.Outline, empty rdb.Value, all elements, readErr func() error) error {
-	if err := g.out.BeginKey(key, outline); err != nil {
+func (g *merger) writePages(key rdbfile.Key, prologue rdb.Prologue, empty rdb.Value, all elements, readErr func() error) error {
+	if err := g.out.BeginKey(key, prologue); err != nil {
 		return err
 	}
 	newPage := func() rdb.Value {
@@ -139,14 +139,14 @@ func (g *merger) writePages(key rdbfile.Key, outline rdb.Outline, empty rdb.Valu
 			}
 			page, size = newPage(), 0
 		}
-		t.DumpElement(&page, name, value, 0) // the outline has the expiries
+		t.DumpElement(&page, name, value, 0) // the prologue has the expiries
 		size += len(name) + len(value) + elementOverhead
 	}
 	if err := readErr(); err != nil {
 		return err
 	}
 	if empty.Kind == rdb.Stream { // the last page has the groups
-		empty.Stream.RaiseEntriesAdded(outline.Count)
+		empty.Stream.RaiseEntriesAdded(prologue.Count)
 		empty.Stream.Entries, page = page.Stream.Entries, empty
 	}
 	if err := g.out.WritePage(page); err != nil {

@@ -137,7 +137,7 @@ func streamOf(values [][]byte) *rdb.StreamData {
 
 // writeInPages writes a collection in pages of one element.
 func writeInPages(w *Writer, k Key, v rdb.Value) error {
-	err := w.BeginKey(k, rdb.OutlineOf(v))
+	err := w.BeginKey(k, rdb.PrologueOf(v))
 	for i := range v.Len() {
 		nth := func(all [][]byte, width int) [][]byte { return all[min(len(all), i*width):min(len(all), (i+1)*width)] }
 		page := rdb.Value{Kind: v.Kind, Members: nth(v.Members, 1), Pairs: nth(v.Pairs, 2), Elements: nth(v.Elements, 1)}
@@ -280,17 +280,17 @@ func TestAWriterThatWasMisusedCompletesNoFile(t *testing.T) {
 	page := rdb.Value{Kind: rdb.List, Elements: words("a b")}
 	for name, misuse := range map[string]func(w *Writer) error{
 		"too few": func(w *Writer) error {
-			return cmp.Or(w.BeginKey(Key{}, rdb.Outline{Kind: rdb.List, Count: 3}), w.WritePage(page), w.EndKey())
+			return cmp.Or(w.BeginKey(Key{}, rdb.Prologue{Kind: rdb.List, Count: 3}), w.WritePage(page), w.EndKey())
 		},
 		"too many": func(w *Writer) error {
-			return cmp.Or(w.BeginKey(Key{}, rdb.Outline{Kind: rdb.List, Count: 1}), w.WritePage(page))
+			return cmp.Or(w.BeginKey(Key{}, rdb.Prologue{Kind: rdb.List, Count: 1}), w.WritePage(page))
 		},
 		"other kind": func(w *Writer) error {
-			return cmp.Or(w.BeginKey(Key{}, rdb.Outline{Kind: rdb.Set, Count: 2}), w.WritePage(page))
+			return cmp.Or(w.BeginKey(Key{}, rdb.Prologue{Kind: rdb.Set, Count: 2}), w.WritePage(page))
 		},
 		"empty": func(w *Writer) error { return w.WriteKey(Key{}, rdb.Value{Kind: rdb.Set}) },
 		"unfinished": func(w *Writer) error {
-			return cmp.Or(w.BeginKey(Key{}, rdb.Outline{Kind: rdb.List, Count: 2}), w.Close())
+			return cmp.Or(w.BeginKey(Key{}, rdb.Prologue{Kind: rdb.List, Count: 2}), w.Close())
 		},
 	} {
 		var out bytes.Buffer

@@ -95,7 +95,7 @@ func (w *Writer) WriteUsers(encoded []byte) error {
 
 // WriteKey writes a key with its whole value. Databases may come in any order.
 func (w *Writer) WriteKey(k Key, v rdb.Value) error {
-	if err := w.BeginKey(k, rdb.OutlineOf(v)); err != nil {
+	if err := w.BeginKey(k, rdb.PrologueOf(v)); err != nil {
 		return err
 	}
 	if err := w.WritePage(v); err != nil {
@@ -104,8 +104,8 @@ func (w *Writer) WriteKey(k Key, v rdb.Value) error {
 	return w.EndKey()
 }
 
-// BeginKey starts a key whose pages will together match an outline.
-func (w *Writer) BeginKey(k Key, o rdb.Outline) error {
+// BeginKey starts a key whose pages will together match a prologue.
+func (w *Writer) BeginKey(k Key, p rdb.Prologue) error {
 	if !w.ready(false) {
 		return w.err
 	}
@@ -116,7 +116,7 @@ func (w *Writer) BeginKey(k Key, o rdb.Outline) error {
 		value := binary.LittleEndian.AppendUint64([]byte{binaryMark}, uint64(s.Expiry))
 		w.appendAux(auxSibling, append(value, s.Value...))
 	}
-	code, annex := w.value.Prepare(&o, w.version)
+	code, annex := w.value.Prepare(&p, w.version)
 	w.writeAuxInParts(auxFieldExpiries, annex.FieldExpiries)
 	w.writeAuxInParts(auxIdempotence, annex.Idempotence)
 	if k.Expiry != 0 {
