@@ -109,7 +109,7 @@ func (r *remoteTree) readStray(ctx context.Context, k wire.Key) (*version.Cell, 
 	if err != nil {
 		return nil, err
 	}
-	if head != nil {
+	if head.Cell() != nil {
 		if whole := head.Join(fields); whole.Digest() == head.Digest() {
 			return whole, nil
 		}

@@ -87,8 +87,8 @@ func (g *group) admitCell(b *ApplyBatch, n int) error {
 		return err
 	}
 	here := p.cell
-	if here.IsHead() {
-		if here, err = g.loadForMerge(key, kc.Key.Slot, here, kc.Cell); err != nil {
+	if head, ok := here.AsHead(); ok {
+		if here, err = g.loadForMerge(key, kc.Key.Slot, head, kc.Cell); err != nil {
 			return err
 		}
 	}
@@ -121,7 +121,7 @@ func (g *group) withoutExpiredValue(c *version.Cell) *version.Cell {
 
 // admitStep returns the reason to refuse a step of a pull, which changes a head to next, or nil. A pull may
 // add as much as it has removed.
-func (t *pull) admitStep(g *group, head, next *version.Cell) error {
+func (t *pull) admitStep(g *group, head, next version.Head) error {
 	switch {
 	case g.diskFull == nil || next.DataBytes() <= max(head.DataBytes(), t.bytesBefore):
 		return nil

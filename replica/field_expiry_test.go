@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 const expiryEpoch = 1_000_000 // Unix ms at which the clocks of these tests start
@@ -213,7 +214,7 @@ func (c *countedRows) Walk(from, to []byte, back bool, fn storage.Visit) error {
 
 func (g *rig) countingLoader(k wire.Key, head *version.Cell) (*collection.Loader, *countedRows) {
 	row, rows := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key), &countedRows{StoredRows: collection.StoredRows{From: g.store}}
-	return &collection.Loader{Row: row, Head: head, Stored: head, Rows: rows, Indexes: &g.indexes, Knobs: &g.Knobs, Now: g.now()}, rows
+	return &collection.Loader{Row: row, Head: celltest.Head(head), Stored: head, Rows: rows, Indexes: &g.indexes, Knobs: &g.Knobs, Now: g.now()}, rows
 }
 
 // loadCounting returns a key's head with a projection loaded, and how many rows were walked for that.
@@ -269,8 +270,8 @@ func TestCostOfExpiredFields(t *testing.T) {
 				}
 			}
 			head, _ := g.loadCounting(k, version.Projection{Kind: version.Hash, Count: 16, MinVisible: 1})
-			if v, _ := head.View(now.Load()); v.Loaded().Len() == 0 || len(head.Loaded()) > 16 {
-				t.Errorf("a sample has %d fields, of which %d are visible", len(head.Loaded()), v.Loaded().Len())
+			if v, _ := head.View(now.Load()); v.Loaded().Len() == 0 || len(celltest.Head(head).Loaded()) > 16 {
+				t.Errorf("a sample has %d fields, of which %d are visible", len(celltest.Head(head).Loaded()), v.Loaded().Len())
 			}
 		})
 	}
@@ -322,7 +323,7 @@ func TestPeerSampleAmongExpiredFields(t *testing.T) {
 	now.Add(1)
 	head, _ := g.Head(k)
 	before := g.store.Metrics().RowsRead
-	got, _, err := g.collections.LoadForPeer(k, head, [][]byte{[]byte("absent")})
+	got, _, err := g.collections.LoadForPeer(k, celltest.Head(head), [][]byte{[]byte("absent")})
 	rows := g.store.Metrics().RowsRead - before
 	if v, _ := got.View(now.Load()); err != nil || v.Loaded().Len() != 1 || rows > fields/4 {
 		t.Errorf("%d visible fields after %d rows (%v)", v.Loaded().Len(), rows, err)
@@ -341,7 +342,7 @@ func TestScrubRestoresExpiryRows(t *testing.T) {
 	head, _ := g.Head(k)
 	row := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)
 	b := g.store.NewBatch()
-	b.DeleteRange(rowkey.OrderRows(row, head.RowSet))
+	b.DeleteRange(rowkey.OrderRows(row, celltest.Head(head).RowSet()))
 	b.Delete(rowkey.Expiring(row, expiryEpoch+1))
 	b.Set(rowkey.Expiring(row, expiryEpoch+7), nil)
 	if err := g.store.Write(b); err != nil {

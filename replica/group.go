@@ -255,15 +255,16 @@ func (g *group) isStale(sent hlc.Timestamp) bool {
 
 // retireRowSet schedules the deletion of the field rows that p no longer needs once it holds next.
 func (g *group) retireRowSet(p *pending, next *version.Cell) {
-	g.headsChanged = g.headsChanged || p.cell.IsHead()
+	head, isHead := p.cell.AsHead()
+	g.headsChanged = g.headsChanged || isHead
 	if p.lost && !p.dirty && rowkey.IsCell(p.key.Row) { // the lost head's fields may still be there
 		from, to := rowkey.AllFieldRows(p.key.Row)
 		g.orphans = append(g.orphans, [2][]byte{from, to})
 	}
-	if p.owner == nil && p.cell.IsHead() && !(next.IsHead() && next.RowSet == p.cell.RowSet) {
-		from, to := rowkey.GenerationRows(p.key.Row, p.cell.RowSet)
+	if p.owner == nil && isHead && !next.HasRowSet(head.RowSet()) {
+		from, to := rowkey.GenerationRows(p.key.Row, head.RowSet())
 		g.retired = append(g.retired, [2][]byte{from, to})
-		g.r.rowSets.Retire(p.cell.RowSet)
+		g.r.rowSets.Retire(head.RowSet())
 		g.r.indexes.ForgetStream(p.key.Row)
 		if g.r.damage.InFields(p.key.Row) {
 			g.r.damage.Forget(string(p.key.Row))
@@ -315,10 +316,10 @@ func (g *group) fieldKey(row []byte, rowSet uint32, f *version.Field) cache.Key 
 
 // loaderFor returns a loader for head, which is a state of the pending row p. The group has only one
 // loader, so that no write allocates one: the result is valid until the next call.
-func (g *group) loaderFor(p *pending, head *version.Cell) *collection.Loader {
+func (g *group) loaderFor(p *pending, head version.Head) *collection.Loader {
 	g.loaderRows = groupRows{g, p.slot}
 	g.loader = collection.Loader{
-		Row: p.key.Row, Head: head, Stored: p.stored, Rows: &g.loaderRows, Changes: p.changesTo(head),
+		Row: p.key.Row, Head: head, Stored: p.stored, Rows: &g.loaderRows, Changes: p.changesTo(head.Cell()),
 		Indexes: &g.r.indexes, Knobs: &g.r.Knobs, Bookmarks: &g.bookmarks, Now: g.now, ForWrite: true,
 	}
 	return &g.loader

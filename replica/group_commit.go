@@ -79,8 +79,8 @@ func (g *group) commitAdopted(b *storage.Batch) {
 
 // retirePasts schedules the deletion of the spilled Pasts that a row's new cell no longer needs.
 func (g *group) retirePasts(p *pending) {
-	if p.stored.HasSpilledPasts() && !p.cell.HasSpilledPasts() {
-		from, to := rowkey.PastRows(p.key.Row, p.stored.RowSet)
+	if stored, _ := p.stored.AsHead(); stored.HasSpilledPasts() && !p.cell.HasSpilledPasts() {
+		from, to := rowkey.PastRows(p.key.Row, stored.RowSet())
 		g.retired = append(g.retired, [2][]byte{from, to})
 	}
 }
@@ -143,8 +143,8 @@ func (g *group) publishLarge() {
 		if p.cell != p.logged && p.cell.IsHead() || p.stored.IsHead() && !p.cell.IsHead() {
 			g.r.recent.Forget(p.key.Hash) // it has changed in a way that the log cannot replay
 		}
-		if hasRanks && p.owner == nil && p.stored.IsHead() {
-			g.r.indexes.UpdateRanks(p.key.Row, p.stored, p.cell, p.changesTo(p.cell))
+		if stored, ok := p.stored.AsHead(); ok && hasRanks && p.owner == nil {
+			g.r.indexes.UpdateRanks(p.key.Row, stored, p.cell, p.changesTo(p.cell))
 		}
 	}
 }

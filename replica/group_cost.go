@@ -12,7 +12,7 @@ import (
 // are unknown before.
 
 // loadWithinBudget loads an operation's projection into a head, unless that takes too much memory.
-func (g *group) loadWithinBudget(u *Update, head *version.Cell) (*version.Cell, error) {
+func (g *group) loadWithinBudget(u *Update, head version.Head) (*version.Cell, error) {
 	if !u.Projection.Defers {
 		u.Projection.MaxHeld = g.r.RequestMemory.MaxHeld()
 	}
@@ -27,7 +27,7 @@ func (g *group) loadWithinBudget(u *Update, head *version.Cell) (*version.Cell, 
 }
 
 // fitsWhole reports whether a request has the memory for all fields of a head.
-func (g *group) fitsWhole(head *version.Cell) bool {
+func (g *group) fitsWhole(head version.Head) bool {
 	v, _ := head.View(0)
 	return g.r.RequestMemory.Allows(budget.PerSelectedByte * (head.Size() + v.Len()*version.FieldOverhead))
 }

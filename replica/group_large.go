@@ -17,15 +17,16 @@ import (
 
 // loadLarge runs load on the head of a key. If load meets damaged fields that no other owner holds,
 // loadLarge drops these fields and tries again.
-func (g *group) loadLarge(key cache.Key, slot uint16, head *version.Cell, load func(*collection.Loader) (*version.Cell, error)) (*version.Cell, error) {
+func (g *group) loadLarge(key cache.Key, slot uint16, head version.Head, load func(*collection.Loader) (*version.Cell, error)) (*version.Cell, error) {
 	for retry := false; ; retry = true {
 		p, err := g.load(key, slot)
 		if err != nil {
 			return nil, err
 		}
 		if retry {
-			if head = p.cell; !head.IsHead() {
-				return head, nil
+			var ok bool
+			if head, ok = p.cell.AsHead(); !ok {
+				return p.cell, nil
 			}
 		}
 		cell, err := load(g.loaderFor(p, head))
@@ -43,27 +44,34 @@ func (g *group) loadLarge(key cache.Key, slot uint16, head *version.Cell, load f
 }
 
 // loadWhole returns the whole cell of a pending head.
-func (g *group) loadWhole(key cache.Key, slot uint16, head *version.Cell) (*version.Cell, error) {
+func (g *group) loadWhole(key cache.Key, slot uint16, head version.Head) (*version.Cell, error) {
 	return g.loadLarge(key, slot, head, (*collection.Loader).Whole)
 }
 
 // loadForMerge returns a pending head with the fields that a merge with c needs.
-func (g *group) loadForMerge(key cache.Key, slot uint16, head, c *version.Cell) (*version.Cell, error) {
+func (g *group) loadForMerge(key cache.Key, slot uint16, head version.Head, c *version.Cell) (*version.Cell, error) {
 	fields, all := head.FieldsToMerge(c)
 	if all {
 		return g.loadWhole(key, slot, head)
 	}
-	return g.loadLarge(key, slot, head, func(l *collection.Loader) (*version.Cell, error) { return l.LoadFields(fields) })
+	return g.loadLarge(key, slot, head, func(l *collection.Loader) (*version.Cell, error) {
+		loaded, err := l.LoadFields(fields)
+		return loaded.Cell(), err
+	})
 }
 
 // rebuild rewrites a large collection from its intact fields, merged with other, which is what the
 // other owners hold. If other is nil, the damaged fields are gone.
 func (g *group) rebuild(key cache.Key, slot uint16, other *version.Cell) error {
 	p, err := g.load(key, slot)
-	if err != nil || !p.cell.IsHead() {
+	if err != nil {
 		return err
 	}
-	head, err := g.loaderFor(p, p.cell).HeadWithPasts(version.Span{})
+	head, ok := p.cell.AsHead()
+	if !ok {
+		return nil
+	}
+	head, err = g.loaderFor(p, head).HeadWithPasts(version.Span{})
 	if err != nil && !storage.IsDamagedRow(err) {
 		return err
 	}
@@ -82,12 +90,13 @@ func (g *group) rebuild(key cache.Key, slot uint16, other *version.Cell) error {
 // state of the fields that changed.
 func (g *group) writeCollection(key cache.Key, slot uint16, was, next *version.Cell) error {
 	p, err := g.load(key, slot)
+	head, isHead := next.AsHead()
 	switch {
 	case err != nil:
 		return err
-	case next.IsHead():
-		stream := g.r.indexes.BeginStreamWrite(key.Row, next)
-		if err := g.setFields(g.changesOf(p, next), stream, was, next); err != nil {
+	case isHead:
+		stream := g.r.indexes.BeginStreamWrite(key.Row, head)
+		if err := g.setFields(g.changesOf(p, head), stream, was, head); err != nil {
 			return err
 		}
 		if p, err = g.load(key, slot); err != nil {
@@ -102,26 +111,27 @@ func (g *group) writeCollection(key cache.Key, slot uint16, was, next *version.C
 		g.addChanges(p, c)
 		g.splits++
 		g.cost.loaded += budget.PerElement * next.NumFields()
-		next = c.SplitHead()
+		head = c.SplitHead()
+	default:
+		g.write(p, next)
+		return nil
 	}
-	if next.IsHead() {
-		l := g.loaderFor(p, next)
-		next, err = l.FillEnds(version.EndCacheRefill)
+	l := g.loaderFor(p, head)
+	head, err = l.FillEnds(version.EndCacheRefill)
+	g.r.damage.Note(err)
+	head = p.changes.ApplyMoves(p.cell, head, l.Rows)
+	if head.HasLooseExpiryBounds() {
+		head, err = g.loaderFor(p, head).TightenExpiryBounds()
 		g.r.damage.Note(err)
-		next = p.changes.ApplyMoves(p.cell, next, l.Rows)
-		if next.HasLooseExpiryBounds() {
-			next, err = g.loaderFor(p, next).TightenExpiryBounds()
-			g.r.damage.Note(err)
-		}
 	}
-	g.write(p, next)
+	g.write(p, head.Cell())
 	return nil
 }
 
 // changesOf is [pending.changesTo], but begins the changes if there are none.
-func (g *group) changesOf(p *pending, head *version.Cell) *collection.Changes {
-	if p.changesTo(head) == nil {
-		g.addChanges(p, g.arena.NewChanges(p.key.Row, p.slot, head.RowSet))
+func (g *group) changesOf(p *pending, head version.Head) *collection.Changes {
+	if p.changesTo(head.Cell()) == nil {
+		g.addChanges(p, g.arena.NewChanges(p.key.Row, p.slot, head.RowSet()))
 	}
 	return p.changes
 }
@@ -138,10 +148,11 @@ func (g *group) writeMerged(key cache.Key, slot uint16, from, delta, next *versi
 		return err
 	}
 	was := p.cell
-	if g.mustSpill(was, next) {
-		if next, err = g.spillPasts(p, next); err != nil {
+	if head, ok := next.AsHead(); ok && g.mustSpill(was, head) {
+		if head, err = g.spillPasts(p, head); err != nil {
 			return err
 		}
+		next = head.Cell()
 	}
 	if err := g.writeCollection(key, slot, from, next); err != nil || !was.IsHead() || g.isTxn {
 		return err
@@ -154,11 +165,11 @@ func (g *group) writeMerged(key cache.Key, slot uint16, from, delta, next *versi
 }
 
 // setFields takes the loaded fields out of the head next, and makes the changed ones pending.
-func (g *group) setFields(c *collection.Changes, stream *collection.StreamWrite, was, next *version.Cell) error {
+func (g *group) setFields(c *collection.Changes, stream *collection.StreamWrite, was *version.Cell, next version.Head) error {
 	fields := next.Unload()
 	g.pending = slices.Grow(g.pending, len(fields))
 	for i := range fields {
-		f, key := &fields[i], g.fieldKey(c.Row, next.RowSet, &fields[i])
+		f, key := &fields[i], g.fieldKey(c.Row, next.RowSet(), &fields[i])
 		if key.Uncached {
 			g.setElement(c, key, was, f)
 			continue
@@ -211,13 +222,13 @@ func (g *group) setField(c *collection.Changes, p *pending, next *version.Cell) 
 }
 
 // mustSpill reports whether a merge that has turned was into next has made a head too large.
-func (g *group) mustSpill(was, next *version.Cell) bool {
-	return next.IsHead() && next.NumFields() > max(g.r.Knobs.HeadFields, was.NumFields()) &&
+func (g *group) mustSpill(was *version.Cell, next version.Head) bool {
+	return next.NumFields() > max(g.r.Knobs.HeadFields, was.NumFields()) &&
 		!g.isTxn && g.r.store.Format() >= storage.FormatOutlines
 }
 
 // spillPasts makes the Pasts of the next head of p pending rows, and returns the head without them.
-func (g *group) spillPasts(p *pending, next *version.Cell) (*version.Cell, error) {
+func (g *group) spillPasts(p *pending, next version.Head) (version.Head, error) {
 	c := g.changesOf(p, next)
 	next, pasts := next.SpillPasts()
 	for _, past := range pasts {
@@ -227,7 +238,7 @@ func (g *group) spillPasts(p *pending, next *version.Cell) (*version.Cell, error
 		if row == nil {
 			stored, err := g.r.readRow(key, withValue)
 			if err != nil {
-				return nil, err
+				return version.Head{}, err
 			}
 			row = g.addPending(at, pending{key: key, slot: c.Slot, stored: stored.Cell, cell: stored.Cell})
 		}

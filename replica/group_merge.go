@@ -29,9 +29,10 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 		p.owner = o
 		g.r.pins.Touch(pin.KeyOf(kc.Key.DB, kc.Key.Key), g.uptime)
 	}
-	head, mine, cell := p.cell, p.cell, kc.Cell
-	if head.IsHead() {
-		if mine, err = g.loadForMerge(key, kc.Key.Slot, mine, cell); err != nil {
+	mine, cell := p.cell, kc.Cell
+	head, isHead := mine.AsHead()
+	if isHead {
+		if mine, err = g.loadForMerge(key, kc.Key.Slot, head, cell); err != nil {
 			return nil, err
 		}
 		if !g.isTxn {
@@ -45,7 +46,7 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 	switch {
 	case merged == mine:
 		return merged, nil
-	case o == nil && collection.NeedsFieldRows(merged, g.r.Knobs.SplitBytes) || head.IsHead():
+	case o == nil && collection.NeedsFieldRows(merged, g.r.Knobs.SplitBytes) || isHead:
 		return merged, g.writeMerged(key, kc.Key.Slot, mine, kc.Cell, merged)
 	}
 	g.write(p, merged)

@@ -63,11 +63,11 @@ func (tx *CellTx) Change(c Change) error {
 	if c.Edit != nil {
 		c.Edit.ExpiryIsFinal = u.ExpiryIsFinal
 	}
-	if tx.cell.NeedsAll(g.now, c.Edit, c.Context) {
-		if u.Projection.Defers && !g.fitsWhole(tx.cell) {
+	if head, ok := tx.cell.AsHead(); ok && head.NeedsAll(g.now, c.Edit, c.Context) {
+		if u.Projection.Defers && !g.fitsWhole(head) {
 			return ErrDeferred
 		}
-		whole, err := g.loadWhole(u.row, u.Key.Slot, tx.cell)
+		whole, err := g.loadWhole(u.row, u.Key.Slot, head)
 		if err != nil {
 			return err
 		}
@@ -119,9 +119,9 @@ func (tx *CellTx) loadCell() error {
 	if tx.cell != nil && tx.from == p.cell {
 		return nil // nothing has changed since
 	}
-	tx.from = p.cell
-	if tx.cell = p.cell; tx.cell.IsHead() {
-		tx.cell, err = g.loadWithinBudget(u, tx.cell)
+	tx.from, tx.cell = p.cell, p.cell
+	if head, ok := p.cell.AsHead(); ok {
+		tx.cell, err = g.loadWithinBudget(u, head)
 	}
 	return err
 }

@@ -41,7 +41,7 @@ func (p *pending) isKey() bool { return p.dirty && (p.owner != nil || rowkey.IsC
 
 // changesTo returns the group's changes to the row set of head, or nil.
 func (p *pending) changesTo(head *version.Cell) *collection.Changes {
-	if c := p.changes; c != nil && head.IsHead() && c.RowSet == head.RowSet {
+	if c := p.changes; c != nil && head.HasRowSet(c.RowSet) {
 		return c
 	}
 	return nil
@@ -106,9 +106,9 @@ func (p *pending) countGarbage(b *storage.Batch) {
 	}
 	fields, _ := rowkey.FieldSlotRows(p.slot)
 	b.Resizes(fields, fieldBytes(p.stored), fieldBytes(p.cell))
-	switch {
-	case !p.stored.IsHead():
-	case !p.cell.IsHead() || p.cell.RowSet != p.stored.RowSet: // one range deletion removes all fields
+	switch stored, ok := p.stored.AsHead(); {
+	case !ok:
+	case !p.cell.HasRowSet(stored.RowSet()): // one range deletion removes all fields
 		b.Replaces(fields, fieldBytes(p.stored))
 	case p.changes != nil && p.changes.RemovedElements > 0: // element rows are not loaded, so their sizes are estimated
 		v, _ := p.stored.View(0)

@@ -51,7 +51,7 @@ func deleteLegacyHeadlessRows(store *storage.Store) error {
 	if err != nil {
 		return nil // the row is damaged, and its fields are not touched
 	}
-	if head, err := version.DecodeCell(value); err == nil && head.IsHead() && head.RowSet == rowSet {
+	if head, err := version.DecodeCell(value); err == nil && head.HasRowSet(rowSet) {
 		return nil
 	}
 	left := store.NewBatch()

@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // listWork is an operation on a list: it removes or sets the elements of some ranks, and pushes.
@@ -214,7 +215,7 @@ func TestMiddleOfLongList(t *testing.T) {
 		t.Fatal(err)
 	}
 	row := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)
-	from, before, ok := g.indexes.Ranks().SeekRank(collection.RowPrefix(row, head.RowSet), head.Digest(), n/2)
+	from, before, ok := g.indexes.Ranks().SeekRank(collection.RowPrefix(row, celltest.Head(head).RowSet()), head.Digest(), n/2)
 	if !ok || from == nil || n/2-before > 4*g.Knobs.MarkSpacing {
 		t.Errorf("to element %d one would have to walk from element %d (%v)", n/2, before, ok)
 	}

@@ -87,7 +87,8 @@ func TestClocksAfterManyStops(t *testing.T) {
 			if pairs := len(c.Versions[0].Clock()); pairs != 3*stops {
 				t.Errorf("%d actors have written %s", pairs, k.Key)
 			}
-			row, _ := c.Split(2)
+			head, _ := c.Split(2)
+			row := head.Cell()
 			if k.Key[0] == 'l' {
 				var err error
 				if row, err = n.GetProjection(k, version.Projection{Head: true}); err != nil || !row.IsHead() {

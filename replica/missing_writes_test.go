@@ -68,7 +68,8 @@ func TestRecentWrites(t *testing.T) {
 				}
 				told++
 				loader, _ := both[1-i].countingLoader(k, now)
-				if now, err = loader.HeadWithPasts(version.Span{}); err != nil {
+				withPasts, err := loader.HeadWithPasts(version.Span{})
+				if now = withPasts.Cell(); err != nil {
 					t.Fatal(err)
 				}
 				if mine := both[1-i].get(k); now.Digest() != mine.Digest() {

@@ -114,6 +114,7 @@ func (r forPeers) AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.A
 		cell, err = r.headWithHints(q.Key)
 		known = true
 	}
+	head, isHead := cell.AsHead()
 	switch {
 	case err != nil || !known:
 		return wire.Answer{}, known, err
@@ -121,9 +122,9 @@ func (r forPeers) AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.A
 		return wire.Answer{Status: wire.Same}, true, nil
 	case stripped:
 		return answerWith(cell.Stripped()), true, nil
-	case !cell.IsHead() && q.ForCommand && q.Observed == nil && cell.Size() >= r.Knobs.PagedBytes:
+	case !isHead && q.ForCommand && q.Observed == nil && cell.Size() >= r.Knobs.PagedBytes:
 		return wire.Answer{Status: wire.Delta}, true, nil // a long string: the requester's reads share one fetch
-	case !cell.IsHead():
+	case !isHead:
 		return answerWith(cell), true, nil
 	}
 	if q.Observed != nil {
@@ -140,11 +141,11 @@ func (r forPeers) AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.A
 	case onlyCached:
 		return wire.Answer{}, false, nil
 	case len(q.Names) > 0 && cell.HasFields():
-		cell, fields, err := r.collections.LoadForPeer(q.Key, cell, q.Names)
-		if err != nil || !cell.IsHead() {
+		cell, fields, err := r.collections.LoadForPeer(q.Key, head, q.Names)
+		if head, isHead = cell.AsHead(); err != nil || !isHead {
 			return answerWith(cell), true, err
 		}
-		return wire.Answer{Status: wire.Delta, Cell: cell.FieldDelta(fields), Observed: cell.Observed()}, true, nil
+		return wire.Answer{Status: wire.Delta, Cell: head.FieldDelta(fields), Observed: cell.Observed()}, true, nil
 	}
 	cell, err = r.collections.Whole(q.Key)
 	return answerWith(cell), true, err

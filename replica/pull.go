@@ -62,7 +62,7 @@ func (r *Replica) PullCollection(ctx context.Context, k wire.Key, fetchPage func
 	if err != nil {
 		return err
 	}
-	if page.Head == nil {
+	if page.Head.Cell() == nil {
 		return ErrNotLarge
 	}
 	if mine, err := r.Head(k); err != nil || mine.Digest() == page.Head.Digest() ||
@@ -148,8 +148,8 @@ func (t *pull) run(g *group, _ int) error {
 	if err != nil {
 		return err
 	}
-	head := p.cell
-	if !head.IsHead() || head.RowSet != t.rowSet {
+	head, _ := p.cell.AsHead()
+	if !head.HasRowSet(t.rowSet) {
 		return ErrReplaced
 	}
 	// Each run rewrites the head, which grows with every write while the directory's format allows no
@@ -174,7 +174,7 @@ func (t *pull) run(g *group, _ int) error {
 		if err = t.admitStep(g, head, next); err != nil {
 			return err
 		}
-		if err = g.writeMerged(t.row, t.key.Slot, head.With(mine), nil, next); err != nil {
+		if err = g.writeMerged(t.row, t.key.Slot, head.With(mine).Cell(), nil, next.Cell()); err != nil {
 			return err
 		}
 	}
@@ -185,7 +185,10 @@ func (t *pull) run(g *group, _ int) error {
 	if p, err = g.load(t.row, t.key.Slot); err != nil {
 		return err
 	}
-	if next := p.cell.FinishTransfer(t.theirs); next != p.cell {
+	if head, _ = p.cell.AsHead(); !head.HasRowSet(t.rowSet) {
+		return ErrReplaced
+	}
+	if next := head.FinishTransfer(t.theirs); next != p.cell {
 		err = g.writeCollection(t.row, t.key.Slot, nil, next)
 	}
 	return err
@@ -201,19 +204,19 @@ func (t *pull) begin(g *group) error {
 	if err != nil {
 		return err
 	}
-	head := p.cell
+	head, isHead := p.cell.AsHead()
 	switch {
-	case head.IsHead():
-	case !head.IsCollection():
+	case isHead:
+	case !p.cell.IsCollection():
 		t.ended = true // a local write has replaced the peer's whole collection
 		return nil
-	case !head.CanSplit():
+	case !p.cell.CanSplit():
 		return ErrGenerations
 	default:
 		var fields []version.Field
-		head, fields = head.Split(g.r.rowSets.Next(p.stored))
-		err = g.writeCollection(t.row, t.key.Slot, nil, head.With(fields))
+		head, fields = p.cell.Split(g.r.rowSets.Next(p.stored))
+		err = g.writeCollection(t.row, t.key.Slot, nil, head.With(fields).Cell())
 	}
-	t.rowSet, t.bytesBefore = head.RowSet, head.DataBytes()
+	t.rowSet, t.bytesBefore = head.RowSet(), head.DataBytes()
 	return err
 }

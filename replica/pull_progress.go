@@ -17,7 +17,7 @@ type puller struct {
 // pullProgress is what other writes must know of the transfer of a large collection (pull.go).
 type pullProgress struct {
 	row    cache.Key
-	theirs *version.Cell // the peer's head when the pull began
+	theirs version.Head // the peer's head when the pull began
 
 	// The slot's lane writes these:
 	rowSet uint32         // of the local head; another number means that the collection was replaced
@@ -33,10 +33,11 @@ func (p *puller) isPulling(row []byte) bool {
 }
 
 // filterLate returns c without the field versions that the running pull has found replaced.
-// head has the fields loaded that c names.
-func (p *puller) filterLate(row []byte, head, c *version.Cell) *version.Cell {
+// If mine is a head, it has the fields loaded that c names.
+func (p *puller) filterLate(row []byte, mine, c *version.Cell) *version.Cell {
 	t := p.current.Load()
-	if t == nil || !bytes.Equal(t.row.Row, row) || t.last == nil || !head.IsHead() || head.RowSet != t.rowSet {
+	head, _ := mine.AsHead()
+	if t == nil || !bytes.Equal(t.row.Row, row) || t.last == nil || !head.HasRowSet(t.rowSet) {
 		return c
 	}
 	return head.FilterLate(c, t.theirs, t.last)

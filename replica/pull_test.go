@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // pagesOf fetches pages of about most bytes of a collection from a replica. It calls meanwhile
@@ -154,7 +155,7 @@ func checkRows(t *rapid.T, g *rig, k wire.Key) {
 	from, to := rowkey.AllFieldRows(row)
 	rows := 0
 	err = g.store.Scan(t.Context(), from, to, 0, func(at, _ []byte, _ error) (bool, error) {
-		if rows++; !head.IsHead() || string(at[:len(from)]) != string(rowkey.AppendField(nil, row, head.RowSet, nil)) {
+		if rows++; !head.IsHead() || string(at[:len(from)]) != string(rowkey.AppendField(nil, row, celltest.Head(head).RowSet(), nil)) {
 			return false, fmt.Errorf("row %x has no head", at)
 		}
 		return true, nil

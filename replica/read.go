@@ -46,7 +46,7 @@ func (r *Reader) Get(k wire.Key) (*version.Cell, error) {
 	return cell, err
 }
 
-// Head is Get, but returns only the head of a large collection. A head must not be merged.
+// Head is Get, but returns only the head of a large collection.
 func (r *Reader) Head(k wire.Key) (*version.Cell, error) { return r.get(nil, k) }
 
 // GetShallow is [Reader.Head], but may return only the outline of a long string. So it reads one row at most.
@@ -68,8 +68,8 @@ func (r *Reader) GetShallow(k wire.Key) (*version.Cell, error) {
 // merged with another cell, they would lose what was not loaded.
 func (r *Reader) GetProjection(k wire.Key, p version.Projection) (*version.Cell, error) {
 	cell, err := r.getExcerpt(k, p.Bytes)
-	if err == nil && cell.IsHead() {
-		return r.collections.Load(k, cell, p)
+	if head, ok := cell.AsHead(); ok && err == nil {
+		return r.collections.Load(k, head, p)
 	}
 	return cell, err
 }
@@ -79,8 +79,8 @@ func (r *Reader) GetProjection(k wire.Key, p version.Projection) (*version.Cell,
 // from a [Reader.Snapshot].
 func (r *Reader) GetLimited(k wire.Key, p version.Projection) (*version.Cell, error) {
 	cell, postponed, err := r.GetOrPostpone(k, p)
-	if postponed {
-		return r.collections.LoadWithinLimit(k, cell, p)
+	if head, _ := cell.AsHead(); postponed {
+		return r.collections.LoadWithinLimit(k, head, p)
 	}
 	return cell, err
 }
@@ -93,13 +93,14 @@ func (r *Reader) GetOrPostpone(k wire.Key, p version.Projection) (cell *version.
 	} else {
 		cell, err = r.Head(k)
 	}
-	if err != nil || !cell.IsHead() {
+	head, ok := cell.AsHead()
+	if err != nil || !ok {
 		return cell, false, err
 	}
-	if r.collections.MayWalkFar(cell, &p) {
+	if r.collections.MayWalkFar(head, &p) {
 		return cell, true, nil
 	}
-	cell, err = r.collections.LoadWithinLimit(k, cell, p)
+	cell, err = r.collections.LoadWithinLimit(k, head, p)
 	return cell, false, err
 }
 
@@ -271,9 +272,11 @@ func (r *Reader) readRow(key cache.Key, need extent) (cache.Content, error) {
 	if mark.Legacy {
 		mark = inferHighWater(r.store, row, cell)
 	}
-	if r.spilled.Note(row, cell, false); cell.HasEnds() {
-		l := collection.Loader{Row: row, Head: cell, Rows: collection.StoredRows{From: r.store}, Knobs: r.collections.Knobs}
-		cell, err = l.FillEnds(version.EndCacheLen)
+	r.spilled.Note(row, cell, false)
+	if head, ok := cell.AsHead(); ok && head.HasEnds() {
+		l := collection.Loader{Row: row, Head: head, Rows: collection.StoredRows{From: r.store}, Knobs: r.collections.Knobs}
+		head, err = l.FillEnds(version.EndCacheLen)
+		cell = head.Cell()
 		r.damage.Note(err)
 	}
 	return cache.Content{Cell: cell, HighWater: mark}, nil

@@ -68,12 +68,18 @@ func (r *Reader) Prefetch(keys iter.Seq2[wire.Key, *version.Projection]) (cold b
 	r.prefetchInParallel(rows, withValue)
 	r.prefetchInParallel(outlines, outlineOnly)
 	for _, c := range collections {
-		if head, _ := r.cache.PeekContent(c.row); head.Cell.IsHead() && len(fields)+len(c.projection.Names) <= maxPrefetchedKeys {
-			fields = r.appendColdFields(fields, c.row, head.Cell, c.projection.Fields())
+		if head, ok := r.cachedHead(c.row); ok && len(fields)+len(c.projection.Names) <= maxPrefetchedKeys {
+			fields = r.appendColdFields(fields, c.row, head, c.projection.Fields())
 		}
 	}
 	r.prefetchInParallel(fields, withValue)
 	return len(rows)+len(outlines)+len(fields) > 0
+}
+
+// cachedHead returns the head in a row. ok is false if the cache has none.
+func (r *Reader) cachedHead(row cache.Key) (head version.Head, ok bool) {
+	content, _ := r.cache.PeekContent(row)
+	return content.Cell.AsHead()
 }
 
 // appendIfCold appends a row that is not cached, and may be stored.
@@ -84,11 +90,11 @@ func (r *Reader) appendIfCold(rows []cache.Key, key cache.Key) []cache.Key {
 	return append(rows, key)
 }
 
-// appendColdFields is appendIfCold for fields of the collection in row, if its cell is a head.
-func (r *Reader) appendColdFields(rows []cache.Key, row cache.Key, head *version.Cell, fields []version.Field) []cache.Key {
-	for i := 0; i < len(fields) && head.IsHead(); i++ {
+// appendColdFields is appendIfCold for fields of the collection in row.
+func (r *Reader) appendColdFields(rows []cache.Key, row cache.Key, head version.Head, fields []version.Field) []cache.Key {
+	for i := range fields {
 		if !fields[i].IsElement() { // the cache does not keep elements
-			rows = r.appendIfCold(rows, r.fieldKey(row.Row, head.RowSet, &fields[i]))
+			rows = r.appendIfCold(rows, r.fieldKey(row.Row, head.RowSet(), &fields[i]))
 		}
 	}
 	return rows
@@ -158,16 +164,16 @@ func (r *Reader) mergeNeedsStore(row cache.Key, c *version.Cell) bool {
 	if len(c.Fields) == 1 && c.Fields[0].IsElement() {
 		return false // a push or a pop, which saves the look-up of the head
 	}
-	head, _ := r.cache.PeekContent(row)
-	if !head.Cell.IsHead() {
+	head, ok := r.cachedHead(row)
+	if !ok {
 		return false
 	}
-	return slices.ContainsFunc(fieldsToPrefetch(head.Cell, c), func(f version.Field) bool {
+	return slices.ContainsFunc(fieldsToPrefetch(head, c), func(f version.Field) bool {
 		if f.IsElement() {
 			return false // the cache does not keep elements
 		}
 		var buf [128]byte
-		key := r.cache.Key(collection.AppendFieldRow(buf[:0], row.Row, head.Cell.RowSet, &f))
+		key := r.cache.Key(collection.AppendFieldRow(buf[:0], row.Row, head.RowSet(), &f))
 		if r.filters.Absent(key) {
 			return false
 		}
@@ -180,8 +186,8 @@ func (r *Reader) mergeNeedsStore(row cache.Key, c *version.Cell) bool {
 const maxBlindPrefetch = 64
 
 // fieldsToPrefetch returns the fields that a merge of c into head is likely to read one by one.
-func fieldsToPrefetch(head, c *version.Cell) []version.Field {
-	if !head.IsHead() || len(c.Fields) < maxBlindPrefetch {
+func fieldsToPrefetch(head version.Head, c *version.Cell) []version.Field {
+	if len(c.Fields) < maxBlindPrefetch {
 		return c.Fields
 	}
 	fields, all := head.FieldsToMerge(c)

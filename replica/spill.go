@@ -35,10 +35,11 @@ func (g *group) unspill(key cache.Key, slot uint16) error {
 	if err != nil || !p.cell.HasSpilledPasts() {
 		return err
 	}
+	head, _ := p.cell.AsHead()
 	g.r.spilled.Note(key.Row, p.cell, false) // in case that the group is not stored
-	head, err := g.loaderFor(p, p.cell).HeadWithPasts(version.Span{})
+	head, err = g.loaderFor(p, head).HeadWithPasts(version.Span{})
 	if err != nil {
 		return err
 	}
-	return g.writeCollection(key, slot, nil, head)
+	return g.writeCollection(key, slot, nil, head.Cell())
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // A replica that gets any of a hash's writes, in any order, holds their merge with a small head. Once the
@@ -46,7 +47,7 @@ func TestSpilledPasts(t *testing.T) {
 					t.Fatalf("%v: the hash has %d fields, and should have %d", err, g.get(k).NumFields(), want.NumFields())
 				}
 				head, _ := g.Head(k)
-				if was.IsHead() && head.IsHead() && head.RowSet == was.RowSet && head.NumFields() > max(o.Knobs.HeadFields, was.NumFields()) {
+				if was.IsHead() && head.HasRowSet(celltest.Head(was).RowSet()) && head.NumFields() > max(o.Knobs.HeadFields, was.NumFields()) {
 					t.Fatalf("the head has grown to %d fields", head.NumFields())
 				}
 				was, spilled = head, spilled || head.HasSpilledPasts()

@@ -40,12 +40,12 @@ func (r *Replica) prefetchFor(u *Update, fields []cache.Key) []cache.Key {
 	if large := r.prefetch(u.row, extentOf(&u.Projection)); !large || len(u.Projection.Names)+len(u.Projection.Ranks) == 0 {
 		return fields
 	}
-	head, _ := r.cache.PeekContent(u.row)
-	if len(u.Projection.Names) > 0 {
-		return r.appendColdFields(fields, u.row, head.Cell, u.Projection.Fields())
-	}
-	if head.Cell.IsHead() {
-		r.collections.WarmRanks(u.Key, head.Cell, u.Projection)
+	switch head, ok := r.cachedHead(u.row); {
+	case !ok:
+	case len(u.Projection.Names) > 0:
+		return r.appendColdFields(fields, u.row, head, u.Projection.Fields())
+	default:
+		r.collections.WarmRanks(u.Key, head, u.Projection)
 	}
 	return fields
 }
@@ -118,8 +118,9 @@ func (r *Replica) submit(w work, p *batchRows) {
 		var fields []cache.Key
 		for i := range b.Cells {
 			if c := b.Cells[i].Cell; c.IsCollection() {
-				head, _ := r.cache.PeekContent(p.keys[i])
-				fields = r.appendColdFields(fields, p.keys[i], head.Cell, fieldsToPrefetch(head.Cell, c))
+				if head, ok := r.cachedHead(p.keys[i]); ok {
+					fields = r.appendColdFields(fields, p.keys[i], head, fieldsToPrefetch(head, c))
+				}
 			}
 		}
 		r.prefetchRows(fields)

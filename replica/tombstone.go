@@ -180,8 +180,8 @@ func (b *CollectBatch) run(g *group, n int) error {
 		// Every owner collects the cell, so the actor can stay: its next contribution starts
 		// above the floor.
 		now := g.now - ClockMargin.Milliseconds()
-		if p.cell.IsHead() && len(p.cell.Siblings(now)) > 0 { // only some fields are dead
-			whole, err := g.loadWhole(b.keys[n], a.Key.Slot, p.cell)
+		if head, ok := p.cell.AsHead(); ok && len(head.Siblings(now)) > 0 { // only some fields are dead
+			whole, err := g.loadWhole(b.keys[n], a.Key.Slot, head)
 			if err == nil {
 				err = g.writeCollection(b.keys[n], a.Key.Slot, nil, whole.WithoutDead(now))
 			}

@@ -145,11 +145,12 @@ func (t *txnGroup) loadKey(k *txnKey, slot uint16) (*pending, error) {
 		return p, err
 	}
 	if p != nil {
-		if !p.stored.IsHead() || !p.cell.IsHead() || p.cell.RowSet != p.stored.RowSet {
+		stored, ok := p.stored.AsHead()
+		if !ok || !p.cell.HasRowSet(stored.RowSet()) {
 			return p, nil
 		}
 		now, err := g.r.getCurrent(k.row)
-		if err != nil || now.IsHead() && now.RowSet == p.stored.RowSet && now.Digest() == p.stored.Digest() {
+		if err != nil || now.HasRowSet(stored.RowSet()) && now.Digest() == stored.Digest() {
 			return p, err
 		}
 		if k.pin != nil {

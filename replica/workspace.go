@@ -213,8 +213,8 @@ func (w *Workspace) compareKeys(l *lane) error {
 			return err
 		}
 		var rowSet uint32
-		if cell.IsHead() {
-			rowSet = cell.RowSet
+		if head, ok := cell.AsHead(); ok {
+			rowSet = head.RowSet()
 		}
 		if k.seen && (k.Digest != cell.Digest() || k.rowSet != rowSet) {
 			return ErrChanged

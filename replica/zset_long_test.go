@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // longMember returns members that differ only behind the part of a row that Pebble's key has.
@@ -42,7 +43,7 @@ func TestLongMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, g := range []*rig{from, to} {
-		if head, err := g.Head(k); err != nil || head.NumMembers() != n+100 || len(head.Bytes()) > 2*version.MaxFirstPosition {
+		if head, err := g.Head(k); err != nil || celltest.Head(head).NumMembers() != n+100 || len(head.Bytes()) > 2*version.MaxFirstPosition {
 			t.Fatalf("the head has %d bytes: %v", len(head.Bytes()), err)
 		}
 		for i := range n {

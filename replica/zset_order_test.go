@@ -21,6 +21,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
@@ -52,15 +53,15 @@ func (g *rig) checkOrders() {
 				}
 			}
 		}
-		if !head.IsHead() || !bytes.Equal(name, collection.RowPrefix(cell, head.RowSet)) {
+		if !head.IsHead() || !bytes.Equal(name, collection.RowPrefix(cell, celltest.Head(head).RowSet())) {
 			return true, nil // it belongs to no head
 		}
 		f, err := collection.DecodeField(row, value, nil)
-		if at := collection.OrderRow(cell, head, version.FieldCell(f)); at != nil {
+		if at := collection.OrderRow(cell, celltest.Head(head), version.FieldCell(f)); at != nil {
 			want[string(at)] = true
 			isMember := version.Kind(f.Name[0]) == version.SortedSet
-			if place := at[len(name):]; isMember && bytes.Compare(place, head.FirstPosition()) < 0 {
-				g.t.Errorf("%q lies before the first member, which is said to be at %q", at, head.FirstPosition())
+			if place := at[len(name):]; isMember && bytes.Compare(place, celltest.Head(head).FirstPosition()) < 0 {
+				g.t.Errorf("%q lies before the first member, which is said to be at %q", at, celltest.Head(head).FirstPosition())
 			}
 		}
 		return true, err
@@ -374,11 +375,11 @@ func TestOrderIsRebuilt(t *testing.T) {
 	some := zset.Range{From: zset.Bound{Score: 3}, To: zset.Bound{Score: 9}}
 	from, to := some.Positions(zset.Member{})
 	b := mine.store.NewBatch()
-	b.DeleteRange(rowkey.AppendField(nil, row, head.RowSet, from), rowkey.AppendField(nil, row, head.RowSet, to))
+	b.DeleteRange(rowkey.AppendField(nil, row, celltest.Head(head).RowSet(), from), rowkey.AppendField(nil, row, celltest.Head(head).RowSet(), to))
 	if err := mine.store.Write(b); err != nil {
 		t.Fatal(err)
 	}
-	mine.indexes.Ranks().Forget(collection.OrderPrefix(row, head.RowSet)) // the index caches the positions
+	mine.indexes.Ranks().Forget(collection.OrderPrefix(row, celltest.Head(head).RowSet())) // the index caches the positions
 	if _, err := mine.GetProjection(k, ask.Projection); !errors.Is(err, storage.ErrDamaged) {
 		t.Fatalf("members are missing, and a reader gets %v", err)
 	}

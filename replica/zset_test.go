@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
@@ -197,8 +198,8 @@ func TestMembersWhileWritten(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if m, ok := zset.ParsePosition(head.FirstPosition()); !ok || int(m.Score) < passed-collection.FirstPositionEvery {
-			t.Errorf("the first member is said to be at %x, after %d have gone", head.FirstPosition(), passed)
+		if m, ok := zset.ParsePosition(celltest.Head(head).FirstPosition()); !ok || int(m.Score) < passed-collection.FirstPositionEvery {
+			t.Errorf("the first member is said to be at %x, after %d have gone", celltest.Head(head).FirstPosition(), passed)
 		}
 	}
 }

@@ -41,7 +41,10 @@ func cellOf(tx *Tx, _ *Call) Reply {
 	if !tx.Exists() {
 		return Reply{}
 	}
-	return Bulk(tx.cell.Whole().Bytes())
+	if head, ok := tx.cell.AsHead(); ok {
+		return Bulk(head.Whole().Bytes())
+	}
+	return Bulk(tx.cell.Bytes())
 }
 
 // deferredWrite is the [CellAccess] to a copy of a key. It records a change instead of applying

@@ -14,7 +14,7 @@ import (
 var errOverLimit = errors.New("the projection is larger than its limit")
 
 // minLoadedBytes returns a lower bound, from the head alone, on the memory that loading p takes.
-func minLoadedBytes(head *version.Cell, p *version.Projection, now int64) int {
+func minLoadedBytes(head version.Head, p *version.Projection, now int64) int {
 	v, _ := head.View(now)
 	if p.IsWhole() {
 		return head.Size() + v.Len()*version.FieldOverhead

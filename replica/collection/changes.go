@@ -21,10 +21,10 @@ type Changes struct {
 	// If the batch has split the collection, the store has none of its rows. These fields go straight
 	// into the storage batch: a pending cell for each would take several times their memory.
 	split        []version.Field
-	splitHead    *version.Cell // nil: the batch has not split the collection
-	staged       bool          // the rows of split were written to the store ahead of the batch (replica/staging.go)
-	splitInField bool          // fields holds the rows of split
-	splitInOrder bool          // order holds the order rows of split, or they are void
+	splitHead    version.Head // zero: the batch has not split the collection
+	staged       bool         // the rows of split were written to the store ahead of the batch (replica/staging.go)
+	splitInField bool         // fields holds the rows of split
+	splitInOrder bool         // order holds the order rows of split, or they are void
 
 	fields  overlay.Overlay
 	written []fieldWrite // not in fields yet
@@ -52,10 +52,10 @@ func Split(row []byte, slot uint16, rowSet uint32, whole *version.Cell) *Changes
 }
 
 // IsNew reports whether the changes come from [Split].
-func (c *Changes) IsNew() bool { return c.splitHead != nil }
+func (c *Changes) IsNew() bool { return c.splitHead.Cell() != nil }
 
 // SplitHead returns the head that [Split] has made.
-func (c *Changes) SplitHead() *version.Cell { return c.splitHead }
+func (c *Changes) SplitHead() version.Head { return c.splitHead }
 
 // SetField records the new content of a field's row; nil deletes the row. stored says whether the
 // store has the row. The caller writes the row itself, as it does every cached row.

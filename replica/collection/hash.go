@@ -17,26 +17,26 @@ import (
 // present time, which the rank index gives without a walk past all of them.
 
 // loadExpired returns the head with some of its expired fields, or with their number.
-func (l *Loader) loadExpired(p *version.Projection) (*version.Cell, error) {
+func (l *Loader) loadExpired(p *version.Projection) (version.Head, error) {
 	if all := l.Head.FieldExpiries(); p.Expired == 0 && l.Now >= all.Latest {
-		return l.Head.AsHash().WithExpiredCount(all.Fields), nil
+		return l.Head.WithExpiredCount(all.Fields), nil
 	}
 	o, end := l.indexedOrder(expiries), version.ExpiryPosition(l.Now+1)
 	if p.Expired > 0 {
 		names, err := o.namesIn(o.by.from, end, p.Expired)
 		if err != nil {
-			return nil, err
+			return version.Head{}, err
 		}
 		return l.LoadFields(version.Projection{Kind: version.Hash, Names: names}.Fields())
 	}
 	if o.isAheadOfIndex() {
-		return nil, errIndexBehind
+		return version.Head{}, errIndexBehind
 	}
 	n, err := o.countBefore(end)
 	if err != nil {
-		return nil, err
+		return version.Head{}, err
 	}
-	return l.Head.AsHash().WithExpiredCount(n), nil
+	return l.Head.WithExpiredCount(n), nil
 }
 
 // namesIn returns the names of the first fields with expiry positions in [from, to), at most limit.
@@ -71,14 +71,14 @@ func (o *order) countBefore(position []byte) (int, error) {
 
 // TightenExpiryBounds returns the head with the exact times at which its first and its last field
 // expire. If it fails, it returns the head as it is.
-func (l *Loader) TightenExpiryBounds() (*version.Cell, error) {
+func (l *Loader) TightenExpiryBounds() (version.Head, error) {
 	o := l.indexedOrder(expiries)
 	earliest, errFirst := o.expiryAtEnd(false)
 	latest, errLast := o.expiryAtEnd(true)
 	if err := errors.Join(errFirst, errLast); err != nil {
 		return l.Head, err
 	}
-	return l.Head.AsHash().WithExpiryBounds(earliest, latest), nil
+	return l.Head.WithExpiryBounds(earliest, latest), nil
 }
 
 // expiryAtEnd returns the time in the first order row, or in the last.
@@ -121,7 +121,7 @@ func (l *Loader) unexpiredSample(cursor uint64, count, wanted int) ([]version.Fi
 	if found, err = l.sampleByExpiry(count); err != nil {
 		return nil, err
 	}
-	missing := min(wanted-len(found), l.Head.AsHash().NumPersistentFields())
+	missing := min(wanted-len(found), l.Head.NumPersistentFields())
 	if missing <= 0 {
 		return found, nil
 	}
@@ -149,12 +149,12 @@ func (l *Loader) unexpiredNames(now int64, limit int) ([][]byte, error) {
 }
 
 func (l *Loader) isUnexpired(f *version.Field) bool {
-	at := l.Head.AsHash().FieldExpiry(f)
+	at := l.Head.FieldExpiry(f)
 	return at == 0 || at > l.Now
 }
 
 func (l *Loader) isPersistent(f *version.Field) bool {
-	return l.Head.AsHash().FieldExpiry(f) == 0 && l.isInHash(f)
+	return l.Head.FieldExpiry(f) == 0 && l.isInHash(f)
 }
 
 // isInHash reports whether a field is visible in the hash, unless it has expired.

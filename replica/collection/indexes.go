@@ -20,9 +20,9 @@ func (x *Indexes) Ranks() *rank.Index { return &x.ranks }
 
 // UpdateRanks tells the rank index that a commit has replaced the head stored by the cell now. c is
 // the commit's changes to the rows of now, or nil.
-func (x *Indexes) UpdateRanks(row []byte, stored, now *version.Cell, c *Changes) {
-	sameRows := now.IsHead() && now.RowSet == stored.RowSet
-	list := RowPrefix(row, stored.RowSet)
+func (x *Indexes) UpdateRanks(row []byte, stored version.Head, now *version.Cell, c *Changes) {
+	sameRows := now.HasRowSet(stored.RowSet())
+	list := RowPrefix(row, stored.RowSet())
 	if c == nil {
 		c = &Changes{}
 	}
@@ -52,12 +52,12 @@ func (x *Indexes) ForgetStream(row []byte) { x.streams.Forget(row) }
 type StreamWrite struct {
 	indexes *secondary.Cache
 	row     []byte
-	next    *version.Cell
+	next    version.Head
 	fields  []secondary.FieldWrite
 }
 
 // BeginStreamWrite begins a write after which the head in row is next.
-func (x *Indexes) BeginStreamWrite(row []byte, next *version.Cell) *StreamWrite {
+func (x *Indexes) BeginStreamWrite(row []byte, next version.Head) *StreamWrite {
 	if next.Kind() != version.Stream || !x.streams.Tracks(row) {
 		return nil
 	}
@@ -84,7 +84,7 @@ func (w *StreamWrite) visibleValue(field *version.Cell) []byte {
 func (w *StreamWrite) End(stored, before *version.Cell) {
 	switch {
 	case w == nil:
-	case before.IsHead() && before.RowSet == w.next.RowSet && before.SameGeneration(w.next):
+	case before.HasRowSet(w.next.RowSet()) && w.next.SameGeneration(before):
 		w.indexes.Advance(w.row, &secondary.Write{From: before.Digest(), To: w.next.Digest(), Stored: stored.Digest(), Fields: w.fields})
 	default: // fields have appeared or vanished without a change to their rows
 		w.indexes.Forget(w.row)

@@ -16,12 +16,12 @@ import (
 // are found by walking the rows, from the nearer end, a mark in the rank index, or a bookmark.
 
 // loadElements returns the head with the elements that p selects.
-func (l *Loader) loadElements(p *version.Projection) (*version.Cell, error) {
+func (l *Loader) loadElements(p *version.Projection) (version.Head, error) {
 	if p.Find != nil {
 		return l.findElements(p.Find)
 	}
-	wanted := l.Head.AsSequence().Elements(*p)
-	if found := l.Head.AsSequence().AtEnds(wanted); found != nil {
+	wanted := l.Head.Elements(*p)
+	if found, ok := l.Head.AtEnds(wanted); ok {
 		return found, nil
 	}
 	var fields []version.Field
@@ -29,18 +29,18 @@ func (l *Loader) loadElements(p *version.Projection) (*version.Cell, error) {
 	for _, s := range wanted {
 		some, err := l.elementsAt(walk, s)
 		if err != nil {
-			return nil, err
+			return version.Head{}, err
 		}
 		fields = append(fields, some...)
 	}
-	return l.Head.AsSequence().WithElements(wanted, fields), nil
+	return l.Head.WithElements(wanted, fields), nil
 }
 
 // elementsAt returns consecutive elements, and teaches the rank index the ranks that it passes.
 func (l *Loader) elementsAt(walk overlay.Walker, s version.Interval) (fields []version.Field, err error) {
 	index, state := &l.Indexes.ranks, l.Stored.Digest()
 	from, to := elementRows(l.Row, l.Head)
-	name, n := RowPrefix(l.Row, l.Head.RowSet), l.Head.AsSequence().NumElements()
+	name, n := RowPrefix(l.Row, l.Head.RowSet()), l.Head.NumElements()
 	skip, skipBack := s.At, n-s.At-s.N
 	var bookmarks *listBookmarks
 	if min(skip, skipBack) > bookmarkSpacing && !l.Head.HasInvisibleRows() {
@@ -96,26 +96,26 @@ func (l *Loader) elementsAt(walk overlay.Walker, s version.Interval) (fields []v
 }
 
 // isFarFromEnds reports whether elements lie so far from both ends that the rank index pays off.
-func isFarFromEnds(head *version.Cell, s version.Interval, markSpacing int) bool {
-	return min(s.At, head.AsSequence().NumElements()-s.At-s.N) > 2*markSpacing
+func isFarFromEnds(head version.Head, s version.Interval, markSpacing int) bool {
+	return min(s.At, head.NumElements()-s.At-s.N) > 2*markSpacing
 }
 
 // WarmRanks makes the first, long walk through a list on the caller's goroutine, so that the lane
 // that needs p finds the list in the rank index.
-func (r *Reader) WarmRanks(k wire.Key, head *version.Cell, p version.Projection) {
-	if !slices.ContainsFunc(head.AsSequence().Elements(p), func(s version.Interval) bool { return isFarFromEnds(head, s, r.Knobs.MarkSpacing) }) {
+func (r *Reader) WarmRanks(k wire.Key, head version.Head, p version.Projection) {
+	if !slices.ContainsFunc(head.Elements(p), func(s version.Interval) bool { return isFarFromEnds(head, s, r.Knobs.MarkSpacing) }) {
 		return
 	}
-	if row := rowOf(k); !head.AsSequence().HasRanks(p) && !head.IsSortedSet() && !r.Indexes.ranks.Tracks(RowPrefix(row, head.RowSet)) {
+	if row := rowOf(k); !head.HasRanks(p) && !head.IsSortedSet() && !r.Indexes.ranks.Tracks(RowPrefix(row, head.RowSet())) {
 		_, _ = r.query(row, head, &p) // the lane meets and reports the same error
 	}
 }
 
 // visibleElements skips skip visible elements from the start of [from, to), or back from its end,
 // and returns the next n. Unless some rows are invisible, it calls passed with each row that it skips.
-func (l *Loader) visibleElements(walk overlay.Walker, head *version.Cell, from, to []byte, back bool, skip, n int, passed func(row []byte, skipped int)) (fields []version.Field, err error) {
+func (l *Loader) visibleElements(walk overlay.Walker, head version.Head, from, to []byte, back bool, skip, n int, passed func(row []byte, skipped int)) (fields []version.Field, err error) {
 	allVisible, skipped := !head.HasInvisibleRows(), 0
-	fields = make([]version.Field, 0, min(n, head.AsSequence().NumElements(), cmp.Or(l.held.limit/version.FieldOverhead, n)))
+	fields = make([]version.Field, 0, min(n, head.NumElements(), cmp.Or(l.held.limit/version.FieldOverhead, n)))
 	err = walk(from, to, back, func(row, value []byte, damaged error) (bool, error) {
 		if skipped < skip && allVisible {
 			skipped++
@@ -140,17 +140,17 @@ func (l *Loader) visibleElements(walk overlay.Walker, head *version.Cell, from, 
 }
 
 // elementRows returns the range of rows that holds the visible elements of a list or stream.
-func elementRows(row []byte, head *version.Cell) (from, to []byte) {
-	from, to = head.AsSequence().VisiblePositions()
-	return rowkey.AppendField(nil, row, head.RowSet, from), rowkey.AppendField(nil, row, head.RowSet, to)
+func elementRows(row []byte, head version.Head) (from, to []byte) {
+	from, to = head.VisiblePositions()
+	return rowkey.AppendField(nil, row, head.RowSet(), from), rowkey.AppendField(nil, row, head.RowSet(), to)
 }
 
 // FillEnds returns the head of a list or stream with n elements in each end cache that was empty.
 // The head is usable even with an error: a damaged element only fails the commands that need it.
-func (l *Loader) FillEnds(n int) (*version.Cell, error) {
+func (l *Loader) FillEnds(n int) (version.Head, error) {
 	head := l.Head
 	for side := range 2 {
-		if !head.AsSequence().LacksEnd(side) {
+		if !head.LacksEnd(side) {
 			continue
 		}
 		from, to := elementRows(l.Row, head)
@@ -158,7 +158,7 @@ func (l *Loader) FillEnds(n int) (*version.Cell, error) {
 		if err != nil {
 			return head, err
 		}
-		head = head.AsSequence().WithEnd(side, fields)
+		head = head.WithEnd(side, fields)
 	}
 	return head, nil
 }
@@ -198,7 +198,7 @@ func (l *Loader) elementRun(wanted []version.Field) (found []version.Field, n in
 // valueSearch is a linear search for the list elements that equal a value.
 type valueSearch struct {
 	*version.Find
-	head    *version.Cell
+	head    version.Head
 	held    *heldBytes
 	matches int
 	scanned int // visible elements, matching or not
@@ -210,17 +210,17 @@ type valueSearch struct {
 }
 
 // findElements returns the head with the elements that f finds.
-func (l *Loader) findElements(f *version.Find) (*version.Cell, error) {
+func (l *Loader) findElements(f *version.Find) (version.Head, error) {
 	s := &valueSearch{Find: f, head: l.Head, held: &l.held, at: []version.Interval{}}
 	from, to := elementRows(l.Row, l.Head)
 	if err := l.walk(from, to, f.Back, s.visitRow); err != nil {
-		return nil, err
+		return version.Head{}, err
 	}
 	if f.Back {
 		slices.Reverse(s.at)
 		slices.Reverse(s.fields)
 	}
-	return l.Head.AsSequence().WithElements(s.at, s.fields), nil
+	return l.Head.WithElements(s.at, s.fields), nil
 }
 
 func (s *valueSearch) visitRow(row, value []byte, damaged error) (more bool, err error) {
@@ -260,7 +260,7 @@ func (s *valueSearch) visitRow(row, value []byte, damaged error) (more bool, err
 // addElement adds the i-th scanned element to the result.
 func (s *valueSearch) addElement(f version.Field, i int) {
 	if s.Back {
-		i = s.head.AsSequence().NumElements() - 1 - i
+		i = s.head.NumElements() - 1 - i
 	}
 	s.at, s.fields = append(s.at, version.Interval{At: i, N: 1}), append(s.fields, f)
 }

@@ -13,8 +13,8 @@ import (
 // Loader loads fields into the head of one large collection.
 type Loader struct {
 	Row     []byte        // the key's row
-	Head    *version.Cell // the state to read
-	Stored  *version.Cell // the committed head: the state that the rank index describes
+	Head    version.Head  // the state to read
+	Stored  *version.Cell // the committed cell: the state that the rank index describes
 	Rows    Rows
 	Changes *Changes // uncommitted writes on top of Rows; nil: none
 	Indexes *Indexes
@@ -61,7 +61,7 @@ const (
 	byName               // named fields
 )
 
-func planFor(head *version.Cell, p *version.Projection, now int64, joinedBytes int) plan {
+func planFor(head version.Head, p *version.Projection, now int64, joinedBytes int) plan {
 	switch {
 	case head.VisibleCountUnknown(now) || p.Count > 0 && head.HasInvisibleRows() && head.Size() <= joinedBytes:
 		return joinAll // a few fields would not tell what is visible
@@ -92,9 +92,16 @@ func (l *Loader) run(how plan, p *version.Projection) (*version.Cell, error) {
 	if how != joinAll { // which the command has not asked for
 		l.held = heldBytes{limit: p.MaxHeld}
 	}
-	switch how {
-	case joinAll, allRows:
+	if how == joinAll || how == allRows {
 		return l.Whole()
+	}
+	head, err := l.loadIntoHead(how, p)
+	return head.Cell(), err
+}
+
+// loadIntoHead runs a plan that loads only some fields.
+func (l *Loader) loadIntoHead(how plan, p *version.Projection) (version.Head, error) {
+	switch how {
 	case headOnly:
 		return l.Head, nil
 	case byExpiry:
@@ -108,7 +115,7 @@ func (l *Loader) run(how plan, p *version.Projection) (*version.Cell, error) {
 	case byCursor:
 		fields, err := l.visiblePage(*p)
 		if err != nil {
-			return nil, err
+			return version.Head{}, err
 		}
 		return l.Head.With(fields), nil
 	}
@@ -129,13 +136,13 @@ func (l *Loader) Whole() (*version.Cell, error) {
 }
 
 func (l *Loader) allFields() ([]version.Field, error) {
-	from, to := rowkey.FieldRows(l.Row, l.Head.RowSet)
+	from, to := rowkey.FieldRows(l.Row, l.Head.RowSet())
 	return l.FieldsIn(from, to, 0)
 }
 
 // IntactFields returns all fields but those whose rows are damaged.
 func (l *Loader) IntactFields() (fields []version.Field, err error) {
-	from, to := rowkey.FieldRows(l.Row, l.Head.RowSet)
+	from, to := rowkey.FieldRows(l.Row, l.Head.RowSet())
 	err = l.walk(from, to, false, func(row, value []byte, damaged error) (bool, error) {
 		if f, err := DecodeField(row, value, damaged); err == nil {
 			fields = append(fields, f)
@@ -156,15 +163,15 @@ func (l *Loader) FieldsIn(from, to []byte, limit int) (fields []version.Field, e
 }
 
 // LoadFields returns the head with those of the wanted fields that exist. wanted is sorted.
-func (l *Loader) LoadFields(wanted []version.Field) (*version.Cell, error) {
+func (l *Loader) LoadFields(wanted []version.Field) (version.Head, error) {
 	head, err := l.headWithPastsOf(wanted)
 	if err != nil {
-		return nil, err
+		return version.Head{}, err
 	}
 	found, err := l.namedFields(wanted, nil)
 	switch {
 	case err != nil:
-		return nil, err
+		return version.Head{}, err
 	case len(found) == 0: // as for every push: no copy is needed
 		return head.WithoutLoaded(), nil
 	}
@@ -177,15 +184,15 @@ func (l *Loader) namedFields(wanted []version.Field, budget *loadBudget) (found 
 	for i := 0; i < len(wanted); i++ {
 		f := &wanted[i]
 		switch {
-		case l.Head.AsSequence().IsAtEnd(f):
-			if f = l.Head.AsSequence().AtEnd(f); f != nil {
+		case l.Head.IsAtEnd(f):
+			if f = l.Head.AtEnd(f); f != nil {
 				found = append(found, *f)
 			}
 		case mayWalk && len(wanted)-i >= minElementRun && f.IsElement():
 			run, n := l.elementRun(wanted[i:])
 			found, i, mayWalk = append(found, run...), i+n-1, false
 		default:
-			cell, err := l.Rows.Field(l.Row, l.Head.RowSet, f)
+			cell, err := l.Rows.Field(l.Row, l.Head.RowSet(), f)
 			if err == nil {
 				err = budget.spend(len(cell.Bytes()))
 			}
@@ -237,7 +244,7 @@ type fieldReader func(from, to []byte, limit int) ([]version.Field, error)
 // page returns count fields from a cursor on, wrapping around at the end. The result is sorted.
 func (l *Loader) page(kind version.Kind, cursor uint64, count int, read fieldReader) ([]version.Field, error) {
 	start := l.rowAt(version.AppendStart(nil, kind, cursor&version.LastCursor))
-	_, end := rowkey.FieldRows(l.Row, l.Head.RowSet)
+	_, end := rowkey.FieldRows(l.Row, l.Head.RowSet())
 	found, err := read(start, end, count)
 	if left := count - len(found); err == nil && left > 0 {
 		var wrapped []version.Field
@@ -261,7 +268,13 @@ func (l *Loader) walk(from, to []byte, back bool, fn storage.Visit) error {
 
 // rowAt returns the row of a position.
 func (l *Loader) rowAt(position []byte) []byte {
-	return rowkey.AppendField(nil, l.Row, l.Head.RowSet, position)
+	return rowkey.AppendField(nil, l.Row, l.Head.RowSet(), position)
+}
+
+// storedHead returns the committed head. ok is false unless it has the same rows as l.Head.
+func (l *Loader) storedHead() (stored version.Head, ok bool) {
+	stored, _ = l.Stored.AsHead()
+	return stored, stored.HasRowSet(l.Head.RowSet())
 }
 
 // walksFar reports whether a query walks any distance when the rank index cannot help.

@@ -21,17 +21,17 @@ import (
 // sortKey is what order rows are sorted by. A key has rows of both sort keys if it was written as a
 // sorted set and as a hash concurrently.
 type sortKey struct {
-	from, to []byte                          // all positions lie in [from, to)
-	first    func(head *version.Cell) []byte // a lower bound of the positions
-	count    func(head *version.Cell) int    // of the positions
+	from, to []byte                         // all positions lie in [from, to)
+	first    func(head version.Head) []byte // a lower bound of the positions
+	count    func(head version.Head) int    // of the positions
 }
 
 var (
-	scores   = &sortKey{allFrom, allTo, (*version.Cell).FirstPosition, (*version.Cell).NumMembers}
+	scores   = &sortKey{allFrom, allTo, version.Head.FirstPosition, version.Head.NumMembers}
 	expiries = &sortKey{
 		from: version.ExpiryPosition(0)[:1], to: []byte{version.ExpiryPosition(0)[0] + 1},
-		first: func(head *version.Cell) []byte { return version.ExpiryPosition(head.FieldExpiries().Earliest) },
-		count: func(head *version.Cell) int { return head.FieldExpiries().Fields },
+		first: func(head version.Head) []byte { return version.ExpiryPosition(head.FieldExpiries().Earliest) },
+		count: func(head version.Head) int { return head.FieldExpiries().Fields },
 	}
 )
 
@@ -44,7 +44,7 @@ func (k *sortKey) prefix(row []byte, rowSet uint32) []byte {
 func OrderPrefix(row []byte, rowSet uint32) []byte { return scores.prefix(row, rowSet) }
 
 // OrderRow returns the order row for the cell in a field's row, or nil if the field has none.
-func OrderRow(row []byte, head, member *version.Cell) []byte {
+func OrderRow(row []byte, head version.Head, member *version.Cell) []byte {
 	if member == nil {
 		return nil
 	}
@@ -53,7 +53,7 @@ func OrderRow(row []byte, head, member *version.Cell) []byte {
 	if position == nil {
 		return nil
 	}
-	return rowkey.AppendField(nil, row, head.RowSet, position)
+	return rowkey.AppendField(nil, row, head.RowSet(), position)
 }
 
 // orderMove adds or removes an order row.
@@ -64,7 +64,7 @@ type orderMove struct {
 
 // MoveMember records that a field's row changes from was to now in an operation that ends with the
 // head next. It does nothing for a field without an order row.
-func (c *Changes) MoveMember(next, was, now *version.Cell) {
+func (c *Changes) MoveMember(next version.Head, was, now *version.Cell) {
 	from, to := OrderRow(c.Row, next, was), OrderRow(c.Row, next, now)
 	if bytes.Equal(from, to) {
 		return
@@ -79,11 +79,11 @@ func (c *Changes) MoveMember(next, was, now *version.Cell) {
 
 // ApplyMoves ends an operation that turns the cell prev into the head next. It applies the moves to
 // the order, and returns next with its first position brought up to date.
-func (c *Changes) ApplyMoves(prev, next *version.Cell, stored Rows) *version.Cell {
+func (c *Changes) ApplyMoves(prev *version.Cell, next version.Head, stored Rows) version.Head {
 	moves := c.moves
 	c.moves = c.moves[:0]
-	sameRows := prev.IsHead() && prev.RowSet == next.RowSet
-	newGeneration := sameRows && !prev.SameGeneration(next) // no earlier member is visible any more
+	sameRows := prev.HasRowSet(next.RowSet())
+	newGeneration := sameRows && !next.SameGeneration(prev) // no earlier member is visible any more
 	if len(moves) == 0 && !newGeneration {
 		return next
 	}
@@ -149,7 +149,7 @@ func (c *Changes) findFirstPosition(stored Rows, first []byte) []byte {
 
 // withFirstPosition returns a head that was just split, with the position of its first member if
 // it has members.
-func (c *Changes) withFirstPosition(head *version.Cell) *version.Cell {
+func (c *Changes) withFirstPosition(head version.Head) version.Head {
 	var first []byte
 	c.eachSplitOrderRow(func(row []byte) {
 		if c.isScoreRow(row) && (first == nil || bytes.Compare(row, first) < 0) {
@@ -222,8 +222,8 @@ type orderCheck struct {
 	// The current collection:
 	prefix []byte
 	row    []byte
-	head   *version.Cell // nil: it has no order rows, or cannot be checked
-	sum    uint64        // XOR of the hashes of the actual and the expected order rows; 0 if they match
+	head   version.Head // zero: it has no order rows, or cannot be checked
+	sum    uint64       // XOR of the hashes of the actual and the expected order rows; 0 if they match
 
 	misordered [][]byte
 }
@@ -235,15 +235,15 @@ func (o *orderCheck) visitRow(row, value []byte, damaged error) (err error) {
 		}
 	}
 	switch {
-	case o.head == nil, rowkey.IsPast(row):
+	case o.head.Cell() == nil, rowkey.IsPast(row):
 	case damaged != nil:
-		o.head = nil // the whole collection will be repaired
+		o.head = version.Head{} // the whole collection will be repaired
 	case rowkey.IsOrder(row):
 		o.sum ^= maphash.Bytes(o.seed, row)
 	default:
 		f, err := DecodeField(row, value, nil)
 		if err != nil {
-			o.head = nil
+			o.head = version.Head{}
 			o.damage.Note(err)
 		} else if at := OrderRow(o.row, o.head, version.FieldCell(f)); at != nil {
 			o.sum ^= maphash.Bytes(o.seed, at)
@@ -259,20 +259,20 @@ func (o *orderCheck) beginCollection(fieldRow []byte) error {
 	if !ok {
 		return nil
 	}
-	head, err := ReadCell(o.snapshot, row)
+	cell, err := ReadCell(o.snapshot, row)
 	if err != nil && !storage.IsDamagedRow(err) {
 		return err
 	}
 	o.row, o.prefix = row, bytes.Clone(fieldRow[:rowkey.FieldPrefixLen(row)])
-	if err == nil && head.HasOrderRows() && bytes.Equal(o.prefix, RowPrefix(row, head.RowSet)) {
+	if head, ok := cell.AsHead(); ok && err == nil && head.HasOrderRows() && bytes.Equal(o.prefix, RowPrefix(row, head.RowSet())) {
 		o.head = head
 	}
 	return nil
 }
 
 func (o *orderCheck) endCollection() {
-	if o.head != nil && o.sum != 0 {
+	if o.head.Cell() != nil && o.sum != 0 {
 		o.misordered = append(o.misordered, o.row)
 	}
-	o.head, o.sum, o.prefix = nil, 0, nil
+	o.head, o.sum, o.prefix = version.Head{}, 0, nil
 }

@@ -20,26 +20,26 @@ func PastRow(row []byte, rowSet uint32, f *version.Field) []byte {
 
 // HeadWithPasts returns the head with its spilled Pasts in a span of fields. If rows are damaged, it
 // returns the head with the others, and the error.
-func (l *Loader) HeadWithPasts(s version.Span) (*version.Cell, error) {
+func (l *Loader) HeadWithPasts(s version.Span) (version.Head, error) {
 	if !l.Head.HasSpilledPasts() {
 		return l.Head, nil
 	}
-	from, to := rowkey.PastRows(l.Row, l.Head.RowSet)
+	from, to := rowkey.PastRows(l.Row, l.Head.RowSet())
 	if s.After != nil {
-		from = append(PastRow(l.Row, l.Head.RowSet, s.After), 0)
+		from = append(PastRow(l.Row, l.Head.RowSet(), s.After), 0)
 	}
 	if s.Last != nil {
-		to = append(PastRow(l.Row, l.Head.RowSet, s.Last), 0)
+		to = append(PastRow(l.Row, l.Head.RowSet(), s.Last), 0)
 	}
 	pasts, err := l.appendPasts(nil, from, to)
 	return l.Head.WithPasts(pasts, s == version.Span{}), err
 }
 
 // headWithPastsOf returns the head with its spilled Pasts of some sorted fields.
-func (l *Loader) headWithPastsOf(fields []version.Field) (_ *version.Cell, err error) {
+func (l *Loader) headWithPastsOf(fields []version.Field) (_ version.Head, err error) {
 	var pasts []version.Field
 	for i := 0; l.Head.HasSpilledPasts() && i < len(fields) && err == nil; i++ {
-		row := PastRow(l.Row, l.Head.RowSet, &fields[i])
+		row := PastRow(l.Row, l.Head.RowSet(), &fields[i])
 		pasts, err = l.appendPasts(pasts, row, append(slices.Clip(row), 0))
 	}
 	if len(pasts) == 0 {
@@ -65,7 +65,10 @@ func (l *Loader) appendPasts(pasts []version.Field, from, to []byte) (_ []versio
 
 // HeadWithPasts returns a key's head with all its Pasts, or its cell if that is not split.
 func (r *Reader) HeadWithPasts(k wire.Key) (*version.Cell, error) {
-	return r.inSnapshot(rowOf(k), func(l *Loader) (*version.Cell, error) { return l.HeadWithPasts(version.Span{}) })
+	return r.inSnapshot(rowOf(k), func(l *Loader) (*version.Cell, error) {
+		head, err := l.HeadWithPasts(version.Span{})
+		return head.Cell(), err
+	})
 }
 
 // SpilledHeads are the heads with spilled Pasts that were written or read since the start.

@@ -74,15 +74,16 @@ func (s *storedRanker) countRows(position []byte, n int, more func(rank int, row
 // listRanker ranks a list's elements with l.Changes applied. It returns nil if some stored rows are
 // invisible, so that counting rows does not give ranks.
 func (l *Loader) listRanker() overlay.Ranker {
-	c, stored, index := l.Changes, l.Stored, &l.Indexes.ranks
+	c, index := l.Changes, &l.Indexes.ranks
 	prefix := RowPrefix(c.Row, c.RowSet)
 	var base overlay.Ranker = emptyRanker{}
 	if !c.IsNew() {
-		if !stored.IsHead() || stored.RowSet != c.RowSet || stored.Kind() != version.List || stored.HasInvisibleRows() {
+		stored, ok := l.storedHead()
+		if !ok || stored.Kind() != version.List || stored.HasInvisibleRows() {
 			return nil
 		}
 		if !index.Tracks(prefix) {
-			index.Track(prefix, stored.Digest(), stored.AsSequence().NumElements())
+			index.Track(prefix, stored.Digest(), stored.NumElements())
 		}
 		from, to := elementRows(c.Row, stored)
 		base = &storedRanker{index: index, name: prefix, state: stored.Digest(), prefix: prefix, from: from, to: to, walk: l.Rows.Walk}
@@ -96,7 +97,7 @@ func (o *order) ranker() overlay.Ranker {
 	if o.hasStoredOrder() {
 		base = &storedRanker{
 			index: o.index, name: o.name, state: o.Stored.Digest(), prefix: o.prefix,
-			from: o.orderRowAt(o.by.first(o.Stored)), to: o.orderRowAt(o.by.to), walk: o.walkStored,
+			from: o.orderRowAt(o.firstStored()), to: o.orderRowAt(o.by.to), walk: o.walkStored,
 		}
 	}
 	return o.Changes.orderOverlay().Ranks(base, o.orderRowAt(o.by.from), o.orderRowAt(o.by.to))
@@ -104,5 +105,13 @@ func (o *order) ranker() overlay.Ranker {
 
 // hasStoredOrder reports whether stored order rows still count underneath o.Changes.
 func (o *order) hasStoredOrder() bool {
-	return !o.Changes.orderCleared && o.Stored.IsHead() && o.Stored.RowSet == o.Head.RowSet
+	return !o.Changes.orderCleared && o.Stored.HasRowSet(o.Head.RowSet())
+}
+
+// firstStored returns a lower bound of the stored positions.
+func (o *order) firstStored() []byte {
+	if stored, ok := o.storedHead(); ok {
+		return o.by.first(stored)
+	}
+	return o.by.from
 }

@@ -43,8 +43,8 @@ func (l liveRows) Field(row []byte, rowSet uint32, f *version.Field) (*version.C
 	return l.r.Cache.CurrentField(row, rowSet, f)
 }
 
-func (r *Reader) loader(row []byte, head *version.Cell, rows Rows) Loader {
-	return Loader{Row: row, Head: head, Stored: head, Rows: rows, Indexes: r.Indexes, Knobs: r.Knobs, Now: r.Now()}
+func (r *Reader) loader(row []byte, head version.Head, rows Rows) Loader {
+	return Loader{Row: row, Head: head, Stored: head.Cell(), Rows: rows, Indexes: r.Indexes, Knobs: r.Knobs, Now: r.Now()}
 }
 
 func rowOf(k wire.Key) []byte { return rowkey.AppendCell(nil, k.Slot, k.DB, k.Key) }
@@ -57,9 +57,10 @@ func (r *Reader) inSnapshot(row []byte, load func(*Loader) (*version.Cell, error
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, snapshot.Close()) }()
-	head, err := ReadCell(snapshot, row)
-	if err != nil || !head.IsHead() {
-		return head, err
+	cell, err := ReadCell(snapshot, row)
+	head, ok := cell.AsHead()
+	if err != nil || !ok {
+		return cell, err
 	}
 	l := r.loader(row, head, StoredRows{snapshot})
 	return load(&l)
@@ -71,20 +72,21 @@ func (r *Reader) Whole(k wire.Key) (*version.Cell, error) {
 }
 
 // Load returns head, or a later state of its key, with the fields that p selects.
-func (r *Reader) Load(k wire.Key, head *version.Cell, p version.Projection) (*version.Cell, error) {
+func (r *Reader) Load(k wire.Key, head version.Head, p version.Projection) (*version.Cell, error) {
 	row, how := rowOf(k), planFor(head, &p, r.Now(), r.Knobs.JoinedBytes)
 	if how == byCursor || how == byName {
 		return r.loadLive(row, head, &p, p.Fields())
 	}
 	// Monotonic reads: a commit reaches the store before the cache, and an earlier reader may have
 	// seen it in a snapshot. So no answer may come from a cached head that is being replaced.
-	head, err := r.Cache.CurrentCell(row)
-	if err != nil || !head.IsHead() {
-		return head, err
+	cell, err := r.Cache.CurrentCell(row)
+	head, ok := cell.AsHead()
+	if err != nil || !ok {
+		return cell, err
 	}
 	switch how = planFor(head, &p, r.Now(), r.Knobs.JoinedBytes); {
-	case how == headOnly || how == byIndex && head.AsSequence().HasRanks(p):
-		return head, nil
+	case how == headOnly || how == byIndex && head.HasRanks(p):
+		return cell, nil
 	case how == joinAll:
 		return r.Whole(k)
 	case how == allRows:
@@ -94,25 +96,25 @@ func (r *Reader) Load(k wire.Key, head *version.Cell, p version.Projection) (*ve
 			if err != nil {
 				return nil, err
 			}
-			return l.Head.With(fields), nil // cheaper than a join, which encodes all fields again
+			return l.Head.With(fields).Cell(), nil // cheaper than a join, which encodes all fields again
 		})
 	}
 	return r.query(row, head, &p)
 }
 
 // MayWalkFar reports whether loading p may have to pass any number of expired fields.
-func (r *Reader) MayWalkFar(head *version.Cell, p *version.Projection) bool {
+func (r *Reader) MayWalkFar(head version.Head, p *version.Projection) bool {
 	return (p.Counted || p.MinVisible > 0 || p.IsWhole()) &&
 		head.FieldExpiries().Fields > minSearched && head.HasPassedFieldExpiry(r.Now())
 }
 
 // LoadWithinLimit is Load for a projection with a Limit or MaxHeld. If loading would exceed the limit, it
 // returns the head alone ([version.Cell.IsOverLimit]); the caller then reads from a [Snapshot], or refuses.
-func (r *Reader) LoadWithinLimit(k wire.Key, head *version.Cell, p version.Projection) (*version.Cell, error) {
+func (r *Reader) LoadWithinLimit(k wire.Key, head version.Head, p version.Projection) (*version.Cell, error) {
 	if p.Limit == 0 {
 		cell, err := r.Load(k, head, p)
 		if budget.IsRefusal(err) {
-			return head.OverLimit(), nil
+			return head.OverLimit().Cell(), nil
 		}
 		return cell, err
 	}
@@ -125,7 +127,7 @@ func (r *Reader) LoadWithinLimit(k wire.Key, head *version.Cell, p version.Proje
 		p.Limit = 0 // fail now, while another owner can still answer, and not in the middle of the reply
 		return r.Load(k, head, p)
 	}
-	return head.OverLimit(), nil
+	return head.OverLimit().Cell(), nil
 }
 
 // maxRetries is how often a query waits for the rank index before it walks the whole distance.
@@ -136,7 +138,7 @@ const maxRetries = 10
 //
 // Expired fields are counted in steps that double. So concurrent readers share one walk, and a reader
 // that finds the rank index at another state tries it again before it has walked far.
-func (r *Reader) query(row []byte, head *version.Cell, p *version.Projection) (*version.Cell, error) {
+func (r *Reader) query(row []byte, head version.Head, p *version.Projection) (*version.Cell, error) {
 	for retries, step := 0, r.Indexes.ranks.MaxCachedBlock(); ; {
 		l := r.loader(row, head, liveRows{r})
 		l.memoryOnly = true
@@ -161,8 +163,10 @@ func (r *Reader) query(row []byte, head *version.Cell, p *version.Projection) (*
 			return found, err
 		}
 		runtime.Gosched()
-		if head, err = r.Cache.CurrentCell(row); err != nil || !head.IsHead() {
-			return head, err
+		cell, err := r.Cache.CurrentCell(row)
+		var ok bool
+		if head, ok = cell.AsHead(); err != nil || !ok {
+			return cell, err
 		}
 	}
 }
@@ -170,7 +174,7 @@ func (r *Reader) query(row []byte, head *version.Cell, p *version.Projection) (*
 // loadLive loads a cursor page, or the named fields, without a snapshot. The fields may therefore
 // be newer than the head. They are never older: a head that has observed a write, together with a
 // field from before that write, would remove the write on other replicas.
-func (r *Reader) loadLive(row []byte, head *version.Cell, p *version.Projection, named []version.Field) (*version.Cell, error) {
+func (r *Reader) loadLive(row []byte, head version.Head, p *version.Projection, named []version.Field) (*version.Cell, error) {
 	for {
 		l := r.loader(row, head, liveRows{r})
 		l.held.limit = p.MaxHeld
@@ -186,15 +190,16 @@ func (r *Reader) loadLive(row []byte, head *version.Cell, p *version.Projection,
 			return nil, err
 		}
 		if p.Count == 0 && len(found) == len(named) {
-			return head.With(found), nil
+			return head.With(found).Cell(), nil
 		}
 		// If the collection was replaced meanwhile, its rows may have been deleted before they were read.
-		now, err := r.Cache.CurrentCell(row)
-		if err != nil || !now.IsHead() {
-			return now, err
+		cell, err := r.Cache.CurrentCell(row)
+		now, ok := cell.AsHead()
+		if err != nil || !ok {
+			return cell, err
 		}
-		if now.RowSet == head.RowSet {
-			return head.With(found), nil
+		if now.RowSet() == head.RowSet() {
+			return head.With(found).Cell(), nil
 		}
 		head = now
 	}
@@ -205,7 +210,7 @@ const kindSample = 64
 
 // LoadForPeer loads the named fields, plus one live field of each kind, from which the peer learns
 // the key's type. It also returns all fields that it has tried to load.
-func (r *Reader) LoadForPeer(k wire.Key, head *version.Cell, names [][]byte) (*version.Cell, []version.Field, error) {
+func (r *Reader) LoadForPeer(k wire.Key, head version.Head, names [][]byte) (*version.Cell, []version.Field, error) {
 	p, row := version.Projection{Names: names}, rowOf(k)
 	l, fields := r.loader(row, head, liveRows{r}), p.Fields()
 	for kind := version.String + 1; kind <= version.LastKind; kind++ {
@@ -219,7 +224,10 @@ func (r *Reader) LoadForPeer(k wire.Key, head *version.Cell, names [][]byte) (*v
 	}
 	fields = version.Sorted(fields)
 	if head.HasSpilledPasts() {
-		cell, err := r.inSnapshot(row, func(l *Loader) (*version.Cell, error) { return l.LoadFields(fields) })
+		cell, err := r.inSnapshot(row, func(l *Loader) (*version.Cell, error) {
+			head, err := l.LoadFields(fields)
+			return head.Cell(), err
+		})
 		return cell, fields, err
 	}
 	cell, err := r.loadLive(row, head, &p, fields)

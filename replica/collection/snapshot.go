@@ -18,12 +18,14 @@ import (
 // without loading it. Writers never wait for a snapshot, but the store cannot reclaim the disk
 // space of what they overwrite, nor close, until the snapshot is closed.
 //
-// The iterators end early at the first error, which Err then returns. What they yield is valid
-// only until the next step. One goroutine at a time may use a Snapshot.
+// Its fields can be read only if [Snapshot.Head] is a head. The iterators end early at the first error,
+// which Err then returns. What they yield is valid only until the next step. One goroutine at a time
+// may use a Snapshot.
 type Snapshot struct {
 	r        *Reader
 	snapshot *storage.Snapshot // nil: closed
-	l        Loader
+	cell     *version.Cell
+	l        Loader // only if cell is a head
 	err      error
 	// sparseAt is a Unix time in ms at which CountedHead has found few of a hash's fields unexpired,
 	// all of them with order rows; 0: none.
@@ -37,12 +39,13 @@ func (r *Reader) Snapshot(k wire.Key) (*Snapshot, error) {
 		return nil, err
 	}
 	row := rowOf(k)
-	head, err := ReadCell(snapshot, row)
+	cell, err := ReadCell(snapshot, row)
 	if err != nil {
 		r.Damage.Note(err)
 		return nil, errors.Join(err, snapshot.Close())
 	}
-	s := &Snapshot{r: r, snapshot: snapshot, l: r.loader(row, head, StoredRows{snapshot})}
+	head, _ := cell.AsHead()
+	s := &Snapshot{r: r, snapshot: snapshot, cell: cell, l: r.loader(row, head, StoredRows{snapshot})}
 	s.l.ignoreIndex = true
 	return s, nil
 }
@@ -58,27 +61,27 @@ func (s *Snapshot) Close() error {
 }
 
 // Head returns the key's cell, or only the head of a large collection. It is nil if there is no cell.
-func (s *Snapshot) Head() *version.Cell { return s.l.Head }
+func (s *Snapshot) Head() *version.Cell { return s.cell }
 
 // CountedHead is Head, but its view at the Unix time now, in ms, has an exact length even if fields
 // have expired. An error is left for Err.
 func (s *Snapshot) CountedHead(now int64) *version.Cell {
-	head := s.l.Head
-	if !head.IsHead() || !head.AsHash().ExpiredCountUnknown(now) {
-		return head
+	head, ok := s.cell.AsHead()
+	if !ok || !head.ExpiredCountUnknown(now) {
+		return s.cell
 	}
 	n, err := s.order(expiries, s.l.Rows.Walk).rankOf(version.ExpiryPosition(now + 1))
 	s.recordError(err)
-	if left := head.FieldExpiries().Fields - n; left <= min(n/sparseRatio, maxListed) && head.AsHash().NumPersistentFields() == 0 {
+	if left := head.FieldExpiries().Fields - n; left <= min(n/sparseRatio, maxListed) && head.NumPersistentFields() == 0 {
 		s.sparseAt = now
 	}
-	return head.AsHash().WithExpiredCount(n)
+	return head.WithExpiredCount(n).Cell()
 }
 
 // Whole loads the key's cell with all of its fields.
 func (s *Snapshot) Whole() (*version.Cell, error) {
-	if !s.l.Head.IsHead() {
-		return s.l.Head, nil
+	if !s.cell.IsHead() {
+		return s.cell, nil
 	}
 	whole, err := s.l.Whole()
 	s.recordError(err)
@@ -97,7 +100,7 @@ func (s *Snapshot) recordError(err error) {
 
 // LoadField implements [version.Source].
 func (s *Snapshot) LoadField(f *version.Field) *version.Field {
-	f, err := fieldOf(s.l.Rows.Field(s.l.Row, s.l.Head.RowSet, f))
+	f, err := fieldOf(s.l.Rows.Field(s.l.Row, s.l.Head.RowSet(), f))
 	s.recordError(err)
 	return f
 }
@@ -160,7 +163,7 @@ func (s *Snapshot) Elements(at int) iter.Seq[[]byte] {
 		if s.recordError(err); err != nil || len(first) == 0 {
 			return
 		}
-		_, end := s.l.Head.AsSequence().VisiblePositions()
+		_, end := s.l.Head.VisiblePositions()
 		s.Walk(first[0].Name, end, false, func(f *version.Field) bool {
 			value, visible := s.l.Head.VisibleValue(f)
 			return !visible || yield(value)

@@ -73,7 +73,7 @@ func (n *RowSets) Retire(rowSet uint32) {
 // Next returns a number for a key whose current cell is now.
 func (n *RowSets) Next(now *version.Cell) uint32 {
 	for {
-		if rowSet := n.last.Add(1) + 1; rowSet > 1 && rowSet+1 > rowSet && (!now.IsHead() || now.RowSet != rowSet) {
+		if rowSet := n.last.Add(1) + 1; rowSet > 1 && rowSet+1 > rowSet && !now.HasRowSet(rowSet) {
 			return rowSet
 		}
 	}

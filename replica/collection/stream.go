@@ -30,13 +30,13 @@ type dryRun struct {
 var _ version.IndexSource = (*dryRun)(nil)
 
 // loadByDryRun returns the head with all fields that p's dry run reads.
-func (l *Loader) loadByDryRun(p *version.Projection) (*version.Cell, error) {
+func (l *Loader) loadByDryRun(p *version.Projection) (version.Head, error) {
 	d := &dryRun{Loader: l, rows: budgetOf(p).meter(l.walk), countsLookups: p.Defers}
 	if v, ok := l.Head.View(l.Now); ok {
 		p.DryRun(v.WithSource(d))
 	}
 	if d.err != nil {
-		return nil, d.err
+		return version.Head{}, d.err
 	}
 	found := l.Head.With(version.Sorted(d.read))
 	if d.result != nil {
@@ -50,12 +50,12 @@ func (d *dryRun) LoadField(f *version.Field) *version.Field {
 	switch {
 	case d.err != nil:
 		return nil
-	case d.Head.AsSequence().IsAtEnd(f):
-		return d.recordField(d.Head.AsSequence().AtEnd(f))
+	case d.Head.IsAtEnd(f):
+		return d.recordField(d.Head.AtEnd(f))
 	case !d.mayReadRows():
 		return nil
 	}
-	f, d.err = fieldOf(d.Rows.Field(d.Row, d.Head.RowSet, f))
+	f, d.err = fieldOf(d.Rows.Field(d.Row, d.Head.RowSet(), f))
 	if f != nil && d.countsLookups && !d.held.add(len(f.Name)) {
 		d.err = d.held.err
 	}
@@ -83,7 +83,7 @@ func (d *dryRun) Walk(from, to []byte, back bool, fn func(*version.Field) bool) 
 		return
 	}
 	visit := func(f *version.Field) bool { return fn(d.recordField(f)) }
-	from, to, done := d.Head.AsSequence().WalkEnds(from, to, back, visit)
+	from, to, done := d.Head.WalkEnds(from, to, back, visit)
 	if done || bytes.Compare(from, to) >= 0 {
 		return
 	}

@@ -30,7 +30,7 @@ type order struct {
 var allFrom, allTo = (&zset.Range{From: zset.Bound{None: true}, To: zset.Bound{None: true}}).Positions(zset.Member{})
 
 func (l *Loader) order(by *sortKey, rows overlay.Walker) *order {
-	row, rowSet := l.Row, l.Head.RowSet
+	row, rowSet := l.Row, l.Head.RowSet()
 	return &order{Loader: l, by: by, rows: rows, prefix: RowPrefix(row, rowSet), name: by.prefix(row, rowSet), index: &l.Indexes.ranks}
 }
 
@@ -52,28 +52,28 @@ func (o *order) isAheadOfIndex() bool {
 
 // startIndexing has the rank index follow the rows from its committed state on.
 func (o *order) startIndexing() {
-	if o.Stored.IsHead() && o.Stored.RowSet == o.Head.RowSet && !o.index.Tracks(o.name) {
-		o.index.Track(o.name, o.Stored.Digest(), o.by.count(o.Stored))
+	if stored, ok := o.storedHead(); ok && !o.index.Tracks(o.name) {
+		o.index.Track(o.name, stored.Digest(), o.by.count(stored))
 	}
 }
 
 // loadMembers returns the head with the answers to p's queries.
-func (l *Loader) loadMembers(p *version.Projection) (*version.Cell, error) {
+func (l *Loader) loadMembers(p *version.Projection) (version.Head, error) {
 	o := l.indexedOrder(scores)
 	o.budget = budgetOf(p)
 	result, named, err := o.runQueries(p)
 	switch {
 	case err != nil:
-		return nil, err
+		return version.Head{}, err
 	case l.ForWrite: // an edit needs the fields of all members that it may change
 		l.held.sum = 0
 		head, err := l.LoadFields(version.Sorted(append(named, result.Fields()...)))
 		if err != nil {
-			return nil, err
+			return version.Head{}, err
 		}
 		return head.WithResult(result), nil
 	case o.isAheadOfIndex():
-		return nil, errIndexBehind
+		return version.Head{}, errIndexBehind
 	}
 	return l.Head.With(named).WithResult(result), nil
 }
@@ -122,7 +122,7 @@ func (o *order) runQueries(p *version.Projection) (result *version.QueryResult, 
 // not in the set.
 func (o *order) lookupMember(name []byte) (m *version.Field, position []byte, err error) {
 	f := version.Projection{Kind: version.SortedSet, Names: [][]byte{name}}.Fields()[0]
-	if m, err = fieldOf(o.Rows.Field(o.Row, o.Head.RowSet, &f)); m == nil {
+	if m, err = fieldOf(o.Rows.Field(o.Row, o.Head.RowSet(), &f)); m == nil {
 		return nil, nil, err
 	}
 	if position = o.Head.AppendScorePosition(nil, m); position == nil || !o.memoryOnly {
@@ -375,7 +375,7 @@ const maxFilledGaps = 4
 // position is too long to cache.
 func (o *order) fillGap(g *rank.Gap, from, to []byte, back bool) (done bool, err error) {
 	first, last := g.From, g.To
-	if lowest := o.by.first(o.Stored); bytes.Compare(first, lowest) < 0 {
+	if lowest := o.firstStored(); bytes.Compare(first, lowest) < 0 {
 		first = lowest
 	}
 	if last == nil {

@@ -17,7 +17,8 @@ type hash struct {
 
 func newHash(t *testing.T, name string, id uint64) *hash {
 	h := &hash{row: []byte(name), id: id}
-	h.head, _ = h.edit(t, 1).Now.Split(2)
+	head, _ := h.edit(t, 1).Now.Split(2)
+	h.head = head.Cell()
 	return h
 }
 
@@ -29,7 +30,10 @@ func (h *hash) edit(t *testing.T, size int) Change {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := Change{Row: h.row, Hash: h.id, Was: h.head, Write: write, Now: next.WithoutLoaded()}
+	if head, ok := next.AsHead(); ok {
+		next = head.WithoutLoaded().Cell()
+	}
+	c := Change{Row: h.row, Hash: h.id, Was: h.head, Write: write, Now: next}
 	h.head = c.Now
 	return c
 }

@@ -229,22 +229,23 @@ func (sc *Scanner) wholeRow(row []byte) ([]byte, error) {
 // AppendFields appends the answer to a KindFields request to dst, of about maxBytes bytes.
 func (sc *Scanner) AppendFields(ctx context.Context, dst []byte, k wire.Key, rowSet uint32, after []byte, maxBytes int) ([]byte, error) {
 	row := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)
-	head, err := sc.collections.Cache.CurrentCell(row)
-	if rowSet == 0 && head.HasSpilledPasts() {
-		head, err = sc.collections.HeadWithPasts(k)
+	cell, err := sc.collections.Cache.CurrentCell(row)
+	if rowSet == 0 && cell.HasSpilledPasts() {
+		cell, err = sc.collections.HeadWithPasts(k)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if !head.IsHead() || rowSet != 0 && head.RowSet != rowSet {
+	head, ok := cell.AsHead()
+	if !ok || rowSet != 0 && head.RowSet() != rowSet {
 		return append(dst, 0), nil
 	}
 	begin, n := len(dst), 0
 	dst = wire.AppendHead(dst, head, rowSet == 0)
 	more := false
-	from, to := rowkey.FieldRows(row, head.RowSet)
+	from, to := rowkey.FieldRows(row, head.RowSet())
 	if len(after) > 0 {
-		from = append(rowkey.AppendField(nil, row, head.RowSet, after), 0)
+		from = append(rowkey.AppendField(nil, row, head.RowSet(), after), 0)
 	}
 	err = sc.store.Scan(ctx, from, to, 0, func(at, value []byte, damaged error) (bool, error) {
 		if damaged != nil {
@@ -264,7 +265,7 @@ func (sc *Scanner) AppendFields(ctx context.Context, dst []byte, k wire.Key, row
 	}
 	// If the collection was replaced meanwhile, its rows may have been deleted before they were
 	// read.
-	if now, err := sc.collections.Cache.CurrentCell(row); err != nil || !now.IsHead() || now.RowSet != head.RowSet {
+	if now, err := sc.collections.Cache.CurrentCell(row); err != nil || !now.HasRowSet(head.RowSet()) {
 		return append(dst[:begin], 0), err
 	}
 	return wire.AppendEnd(dst, more), nil

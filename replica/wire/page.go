@@ -205,8 +205,8 @@ func DecodeRows(body []byte, first, last uint16) (*Rows, error) {
 
 // FieldsPage is a page of the fields of a large collection.
 type FieldsPage struct {
-	RowSet uint32        // names the collection in the next request; 0: it is gone
-	Head   *version.Cell // in the first page; no field is older than it
+	RowSet uint32       // names the collection in the next request; 0: it is gone
+	Head   version.Head // in the first page; no field is older than it
 	Fields []version.Field
 	More   bool
 }
@@ -232,8 +232,8 @@ func DecodeFieldsRequest(body []byte) (k Key, rows uint32, after []byte, err err
 }
 
 // AppendHead begins the answer to a KindFields request. The fields follow, as bytes.
-func AppendHead(dst []byte, head *version.Cell, first bool) []byte {
-	if dst = binary.AppendUvarint(dst, uint64(head.RowSet)); !first {
+func AppendHead(dst []byte, head version.Head, first bool) []byte {
+	if dst = binary.AppendUvarint(dst, uint64(head.RowSet())); !first {
 		return append(dst, 0)
 	}
 	return codec.AppendBytes(dst, head.Bytes())
@@ -248,8 +248,11 @@ func DecodeFields(body []byte) (p FieldsPage, err error) {
 		return p, r.end("fields")
 	}
 	if head := r.Bytes(); len(head) > 0 {
-		p.Head, r.err = version.DecodeCell(head)
-		r.Check(r.err == nil && p.Head.IsHead())
+		cell, err := version.DecodeCell(head)
+		var ok bool
+		p.Head, ok = cell.AsHead()
+		r.err = err
+		r.Check(ok)
 	}
 	for b := r.Bytes(); len(b) > 0 && !r.Bad; b = r.Bytes() {
 		c := r.cell(b)

@@ -95,10 +95,6 @@ func (c *Cell) IsExcerpt() bool { return c != nil && len(c.Versions) == 1 && c.V
 // IsCollection reports whether the cell has a [Collection].
 func (c *Cell) IsCollection() bool { return c != nil && c.Collection != nil }
 
-// IsHead reports whether the cell is a head. A head has only the fields that were loaded into
-// it.
-func (c *Cell) IsHead() bool { return c != nil && c.Collection != nil && c.RowSet > summaryRowSet }
-
 func (c *Cell) isDelta() bool { return c != nil && c.Collection != nil && c.IsDelta }
 
 // observed returns the dots that all fields have observed.
@@ -180,7 +176,7 @@ func (c *Cell) isSimple() bool { return c.Collection != nil && c.simple }
 // looksSimple reports whether the cell is a whole collection with one version, whose clock is
 // exactly what all fields have observed.
 func (c *Cell) looksSimple() bool {
-	if c.RowSet > 0 || c.IsDelta || len(c.Versions) != 1 || len(c.Contributions)+len(c.Missing) > 0 {
+	if c.rowSet > 0 || c.IsDelta || len(c.Versions) != 1 || len(c.Contributions)+len(c.Missing) > 0 {
 		return false
 	}
 	v := &c.Versions[0]

@@ -79,7 +79,7 @@ func TestFingerprint(t *testing.T) {
 			}
 		}
 		if a.IsCollection() && a.CanSplit() {
-			if head, _ := a.Split(2); head.Fingerprint() != a.Fingerprint() || Merge(head, b.Stripped()).Fingerprint() != want {
+			if head, _ := a.Split(2); head.Fingerprint() != a.Fingerprint() || Merge(head.Cell(), b.Stripped()).Fingerprint() != want {
 				t.Fatalf("%v\nhas another mark when it is cut", a)
 			}
 		}

@@ -10,7 +10,7 @@ import (
 
 // Size returns about how many bytes the cell takes, with all of its fields.
 func (c *Cell) Size() int {
-	if c != nil && c.Collection != nil && c.RowSet > 0 {
+	if c != nil && c.Collection != nil && c.rowSet > 0 {
 		return len(c.enc) + c.bytes
 	}
 	_, length := c.Extent()

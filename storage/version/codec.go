@@ -83,11 +83,11 @@ func (c *Cell) format() byte {
 			}
 		}
 		return formatCell
-	case c.RowSet > 0 && c.fitsFormat3():
+	case c.rowSet > 0 && c.fitsFormat3():
 		return formatHead
-	case c.RowSet > 0 && c.of(Hash).expiring != nil:
+	case c.rowSet > 0 && c.of(Hash).expiring != nil:
 		return formatExpiring
-	case c.RowSet > 0:
+	case c.rowSet > 0:
 		return formatCounted
 	case c.IsDelta:
 		return formatDelta

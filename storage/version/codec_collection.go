@@ -20,7 +20,7 @@ func (c *Collection) size() (n int) {
 			n += sizeOf(f.Past)
 		}
 	}
-	if c.RowSet > 0 {
+	if c.rowSet > 0 {
 		n += countBytes * (len(c.kinds) + 1)
 	}
 	if c.ends != nil {
@@ -35,8 +35,8 @@ const countBytes = 24
 // fields appends the fields, and makes them alias the encoding, so that a cell does not retain
 // the encodings of its predecessors. It comes last, because it replaces the actor table.
 func (c *Collection) fields(e *encoder) {
-	e.uint(uint64(c.RowSet))
-	if c.RowSet > 0 {
+	e.uint(uint64(c.rowSet))
+	if c.rowSet > 0 {
 		e.counts(c)
 	}
 	e.actors = e.actors[:0]
@@ -64,7 +64,7 @@ func (c *Collection) fields(e *encoder) {
 		}
 	}
 	c.owned = false
-	if c.RowSet == 0 && !e.loose {
+	if c.rowSet == 0 && !e.loose {
 		c.recount()
 	}
 }
@@ -72,14 +72,14 @@ func (c *Collection) fields(e *encoder) {
 // fields reads what Collection.fields has appended. On entry, c has the fields that have a
 // Past.
 func (d *decoder) fields(c *Collection, format byte) {
-	if c.RowSet = d.uint32(); c.RowSet > 0 {
+	if c.rowSet = d.uint32(); c.rowSet > 0 {
 		d.counts(c, format)
 	}
 	d.actorTable()
 	if n := d.Count(minFieldBytes + minFieldVersionBytes); n > 0 {
 		c.Fields = d.join(c.Fields, n)
 	}
-	if c.RowSet == 0 {
+	if c.rowSet == 0 {
 		c.recount()
 	}
 }
@@ -161,7 +161,7 @@ func (c *Cell) meta(e *encoder) {
 			e.dots(f.Past)
 		}
 	}
-	if c.RowSet == 0 {
+	if c.rowSet == 0 {
 		c.sum = 0
 		for i := range c.Fields {
 			c.sum ^= c.Fields[i].sum()

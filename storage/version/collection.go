@@ -39,9 +39,9 @@ type Collection struct {
 
 	overLimit bool // see OverLimit; it is not stored
 
-	// RowSet numbers the rows that hold the fields of a head, all but the expiry (head.go). 0:
+	// rowSet numbers the rows that hold the fields of a head, all but the expiry (head.go). 0:
 	// the fields are in Fields.
-	RowSet uint32
+	rowSet uint32
 	loaded []Field // the fields that were loaded into a head; sorted
 	// Of a large list:
 	intervals []Interval   // which elements are loaded; nil: all of them, or they were loaded by name
@@ -56,7 +56,7 @@ type Collection struct {
 	sum      uint64      // XOR of the fields' sums
 }
 
-// summaryRowSet is the RowSet of a summary: a cell that has the counts of its fields, but no
+// summaryRowSet is the rowSet of a summary: a cell that has the counts of its fields, but no
 // rows.
 const summaryRowSet = 1
 

@@ -54,7 +54,7 @@ func (k kindCount) elements() int32 { return max(0, k.visible-k.metadata) }
 // Fields of an earlier generation are not among them.
 type FieldExpiries struct {
 	Fields           int
-	Earliest, Latest int64 // Unix ms; of a head, see [Cell.HasLooseExpiryBounds]
+	Earliest, Latest int64 // Unix ms; of a head, see [Head.HasLooseExpiryBounds]
 }
 
 // expiryCount is the aggregate behind FieldExpiries.

@@ -11,7 +11,7 @@ import (
 func TestCountsOfAnyKind(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		c := Collection{RowSet: 2}
+		c := Collection{rowSet: 2}
 		for k := Hash; k < 12; k++ {
 			if n := rapid.Int32Range(0, 3).Draw(t, "fields"); n > 0 {
 				c.kinds = append(c.kinds, kindCount{kind: k, fields: n, visible: n - 1, oldest: 5, latest: 7})

@@ -126,28 +126,28 @@ func (c *Cell) EditTime(e *Edit, t hlc.Timestamp) hlc.Timestamp {
 // NeedsAll reports whether the head must be joined with all of its fields before the edit e at
 // the Unix time now, in ms. A nil e stands for a write that replaces what its context seen
 // covers; a nil seen covers everything. The fields that e changes are already loaded.
-func (c *Cell) NeedsAll(now int64, e *Edit, seen *Context) bool {
+func (h Head) NeedsAll(now int64, e *Edit, seen *Context) bool {
 	if e != nil && e.IgnoresExpiry {
 		now = 0
 	}
-	return c.IsHead() && (c.VisibleCountUnknown(now) || c.needsFieldNames() && c.replacedBy(now, e) ||
-		seen != nil && !c.isCoveredBy(seen.Past.Without(seen.Missing)))
+	return h.VisibleCountUnknown(now) || h.needsFieldNames() && h.replacedBy(now, e) ||
+		seen != nil && !h.isCoveredBy(seen.Past.Without(seen.Missing))
 }
 
 // needsFieldNames reports whether a write that replaces the head has to name single fields:
 // counters, and fields with a Past of their own.
-func (c *Cell) needsFieldNames() bool {
-	return c.counters > 0 || slices.ContainsFunc(c.Fields, func(f Field) bool { return len(f.Past) > 0 })
+func (h Head) needsFieldNames() bool {
+	return h.counters > 0 || slices.ContainsFunc(h.Fields, func(f Field) bool { return len(f.Past) > 0 })
 }
 
 // replacedBy reports whether an edit removes all that the key holds. A nil edit always does.
-func (c *Cell) replacedBy(now int64, e *Edit) bool {
+func (h Head) replacedBy(now int64, e *Edit) bool {
 	if e == nil || e.Replace {
 		return true
 	}
-	if e.OnlyExpired || e.Sweep != nil || c.keepsInvisible(e, now) {
+	if e.OnlyExpired || e.Sweep != nil || h.keepsInvisible(e, now) {
 		return false
 	}
-	was, alive := c.View(now)
+	was, alive := h.View(now)
 	return !alive || was.Kind != e.Kind || was.emptiedBy(e.Changes)
 }

@@ -2,6 +2,7 @@ package version
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"github.com/dynaring/dynaring/storage/version/hlc"
@@ -12,7 +13,7 @@ import (
 // end returns the Unix ms from which a collection of kind k has no field, if nobody writes to it.
 func (c *Collection) end(k Kind) int64 {
 	fields := c.of(k)
-	if fields.expiring != nil && c.RowSet == 0 {
+	if fields.expiring != nil && c.rowSet == 0 {
 		return c.hashEnd()
 	}
 	return min(c.keyEnd(k), fields.end())
@@ -76,8 +77,8 @@ func (c *Cell) IsPersisted() bool {
 }
 
 // SameGeneration reports whether the generations of two collections have the same Begin.
-func (c *Cell) SameGeneration(d *Cell) bool {
-	mine, agreed := c.begin()
+func (h Head) SameGeneration(d *Cell) bool {
+	mine, agreed := h.begin()
 	its, too := d.begin()
 	return agreed && too && mine == its
 }
@@ -118,3 +119,36 @@ func (c *Cell) expiryCount() *expiryCount {
 // HasPassedFieldExpiry reports whether the expiry of any field of the hash has passed at the Unix time
 // now, in ms.
 func (c *Cell) HasPassedFieldExpiry(now int64) bool { return c.expiryCount().hasExpired(now) }
+
+// FieldExpiry returns the expiry with which [Cell.FieldExpiries] counts a field of the cell, or 0
+// if it does not count the field.
+func (c *Cell) FieldExpiry(f *Field) int64 {
+	if !f.hasExpiries() {
+		return 0
+	}
+	begin, _ := c.begin()
+	return f.expiry(begin)
+}
+
+// ExpiredFields yields the names of those of the hash's own or loaded fields that have expired at
+// the Unix time now, in ms.
+func (c *Cell) ExpiredFields(now int64) iter.Seq[[]byte] {
+	return func(yield func(name []byte) bool) {
+		if !c.expiryCount().hasExpired(now) {
+			return
+		}
+		fields := c.Fields
+		if c.rowSet > 0 {
+			fields = c.loaded
+		}
+		for i := range fields {
+			if f := &fields[i]; c.hasFieldExpired(f, now) && !yield(f.Name[1:]) {
+				return
+			}
+		}
+	}
+}
+
+func (c *Cell) hasFieldExpired(f *Field, now int64) bool {
+	return visibility{now: now}.hasReached(c.FieldExpiry(f))
+}

@@ -5,12 +5,12 @@ import "slices"
 // mergeCollections is Merge where one of the cells is a collection, or was one.
 func mergeCollections(a, b *Cell) *Cell {
 	switch {
-	case a.Collection != nil && a.RowSet == summaryRowSet || b.Collection != nil && b.RowSet == summaryRowSet:
+	case a.Collection != nil && a.rowSet == summaryRowSet || b.Collection != nil && b.rowSet == summaryRowSet:
 		return mergeSummaries(a, b)
 	case b.NumFields() >= manyFields && b.Supersedes(a):
 		return b
 	case a.IsHead():
-		return a.mergeIntoHead(b)
+		return Head{a}.mergeIntoHead(b)
 	}
 	if a.isReplacedBy(b) {
 		return b

@@ -37,22 +37,22 @@ func (c *Cell) isOneWrite() bool {
 }
 
 // applyNextEditToHead is applyNextEdit for a head into which d's fields are loaded.
-func (c *Cell) applyNextEditToHead(d *Cell) (next *Cell, ok bool) {
-	if !d.isEdit() || len(c.Versions) != 1 || len(c.Contributions)+len(c.Missing) > 0 || len(c.Fields) > len(c.expiries()) {
+func (h Head) applyNextEditToHead(d *Cell) (next *Cell, ok bool) {
+	if !d.isEdit() || len(h.Versions) != 1 || len(h.Contributions)+len(h.Missing) > 0 || len(h.Fields) > len(h.expiries()) {
 		return nil, false
 	}
-	v, was := &d.Versions[0], &c.Versions[0]
+	v, was := &d.Versions[0], &h.Versions[0]
 	if v.Kind() != was.Kind() || !vclock.EqualWith(v.Past, was.Past, was.Dot) || v.Past.Contains(v.Dot) {
 		return nil, false
 	}
-	begin, ok := c.begin()
+	begin, ok := h.begin()
 	if !ok {
 		return nil, false
 	}
-	e := newCollectionCellOf(v, c.Collection)
+	e := newCollectionCellOf(v, h.Collection)
 	loaded := make([]Field, len(d.Fields))
 	for i := range d.Fields {
-		known := c.LookupField(&d.Fields[i])
+		known := h.LookupField(&d.Fields[i])
 		if loaded[i], ok = known.applyChange(&d.Fields[i], v); !ok || loaded[i].Name[0] == 0 {
 			return nil, false
 		}
@@ -64,9 +64,9 @@ func (c *Cell) applyNextEditToHead(d *Cell) (next *Cell, ok bool) {
 	if e.collection.isEmpty() {
 		return nil, false
 	}
-	e.collection.updateEnds(loaded, c.Collection, begin)
+	e.collection.updateEnds(loaded, h.Collection, begin)
 	e.collection.loaded, e.collection.intervals, e.collection.result = loaded, nil, nil
-	e.collection.Fields = slices.Clone(c.Fields)
+	e.collection.Fields = slices.Clone(h.Fields)
 	e.encode()
 	return &e.Cell, true
 }
@@ -164,7 +164,7 @@ const manyFields = 1024
 // Supersedes reports whether the whole collection c has observed everything in old, which may
 // be a head, so that Merge(old, c) is c. It may return false although that holds.
 func (c *Cell) Supersedes(old *Cell) bool {
-	if !c.IsCollection() || c.RowSet > 0 || c.IsDelta || len(old.Contributions) > 0 {
+	if !c.IsCollection() || c.rowSet > 0 || c.IsDelta || len(old.Contributions) > 0 {
 		return false
 	}
 	isUnseen := func(v Version) bool {
@@ -178,5 +178,5 @@ func (c *Cell) Supersedes(old *Cell) bool {
 		return len(old.clock().Without(observed)) == 0
 	}
 	hasUnsettled := func(f Field) bool { return !f.isWithin(observed) }
-	return old.RowSet != summaryRowSet && old.counters == 0 && old.isCoveredBy(observed) && !slices.ContainsFunc(old.Fields, hasUnsettled)
+	return old.rowSet != summaryRowSet && old.counters == 0 && old.isCoveredBy(observed) && !slices.ContainsFunc(old.Fields, hasUnsettled)
 }

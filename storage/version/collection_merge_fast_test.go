@@ -227,9 +227,9 @@ func TestNextWriteKeepsPulledFields(t *testing.T) {
 	var mine, theirs splitCell
 	mine.store(old)
 	theirs.store(other)
-	mine.store(mine.head.MergeSpan(theirs.head, Span{}, mine.some(old.Fields), theirs.some(old.Fields)))
+	mine.store(headOf(mine.head).MergeSpan(headOf(theirs.head), Span{}, mine.some(old.Fields), theirs.some(old.Fields)).Cell())
 	mine.merge(write)
-	mine.store(mine.head.WithoutLoaded().FinishTransfer(theirs.head))
+	mine.store(headOf(mine.head).WithoutLoaded().FinishTransfer(headOf(theirs.head)))
 	if v, _ := mine.whole().View(1); len(v.Siblings([]byte("f"))) != 2 {
 		t.Errorf("of two concurrent writes, it has %d", len(v.Siblings([]byte("f"))))
 	}

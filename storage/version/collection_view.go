@@ -51,7 +51,7 @@ func (c *Cell) View(now int64) (v View, ok bool) {
 	if v.Kind == String || k.fields == 0 {
 		return v, false
 	}
-	if v.fields = c.Fields; c.RowSet > 0 {
+	if v.fields = c.Fields; c.rowSet > 0 {
 		v.fields, v.intervals, v.ends, v.result = c.loaded, c.intervals, c.ends, c.result
 	}
 	if v.fields = ofKind(v.fields, v.Kind); v.intervals != nil && c.HasExpiredFields() {
@@ -70,7 +70,7 @@ func (c *Cell) View(now int64) (v View, ok bool) {
 		v.n = v.unexpired(&k)
 	case isCounted:
 		v.n, v.metadata = int(k.visible), k.metadata
-	case c.RowSet > 0:
+	case c.rowSet > 0:
 		v.n = int(k.fields) // or fewer: see VisibleCountUnknown
 	default:
 		for i := range v.fields {
@@ -90,7 +90,7 @@ func (v *View) unexpired(k *kindCount) int {
 	switch {
 	case v.now >= x.Latest:
 		return n - x.Fields
-	case v.cell.RowSet == 0 || len(v.fields) >= int(k.fields) && countAlive(v.fields) == int(k.fields):
+	case v.cell.rowSet == 0 || len(v.fields) >= int(k.fields) && countAlive(v.fields) == int(k.fields):
 		return v.Loaded().n
 	}
 	return n - min(max(x.expired, 0), x.Fields-1) // the field that expires last is left
@@ -164,7 +164,7 @@ func (v View) At(i int) (name, value []byte) {
 		value, _ = f.value(v.visibility())
 		return f.Name[1:], value
 	}
-	if v.ends != nil && len(v.fields) == 0 { // see SequenceHead.HasRanks
+	if v.ends != nil && len(v.fields) == 0 { // see Head.HasRanks
 		e, at := v.ends.nearest(i, v.n)
 		name, value = e.at(at)
 		return name[1:], value

@@ -20,7 +20,8 @@
 // The first two steps are all of the Dynamo paper's data versioning (SOSP 2007, section 4.4).
 //
 // Dots and clocks are packages below this one. Package vclock has the vector clocks, and package hlc
-// the timestamps. Package sorted merges the slices that everything here consists of.
+// the timestamps. Package sorted merges the slices that everything here consists of. Package celltest
+// converts cells for the tests of other packages.
 //
 // Versions make a string a multi-value register:
 //

@@ -33,7 +33,7 @@ func (p Projection) of(c *Cell) *Cell {
 	if !c.IsCollection() {
 		return c
 	}
-	return c.FieldDelta(p.Fields())
+	return headOf(c).FieldDelta(p.Fields())
 }
 
 // part returns the delta that a peer gets when it reads one field.

@@ -36,7 +36,7 @@ func FuzzDecodeCell(f *testing.F) {
 		if err != nil || c == nil {
 			return
 		}
-		if c.IsCollection() && c.RowSet > 0 {
+		if c.IsCollection() && c.rowSet > 0 {
 			Merge(c.Stripped(), h) // of a head that comes from elsewhere, nothing else is asked
 			return
 		}

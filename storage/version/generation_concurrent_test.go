@@ -103,7 +103,7 @@ func TestReplacedWholeAndSplit(t *testing.T) {
 		t.Fatal(err)
 	}
 	head, _ := first.Split(2)
-	if whole, cut := Merge(first, delta), Merge(head, delta); !bytes.Equal(whole.Bytes(), cut.Bytes()) {
+	if whole, cut := Merge(first, delta), Merge(head.Cell(), delta); !bytes.Equal(whole.Bytes(), cut.Bytes()) {
 		t.Errorf("whole it becomes\n%x, cut\n%x", whole.Bytes(), cut.Bytes())
 	}
 }

@@ -14,86 +14,87 @@ import (
 // A head has the same digest as the whole cell (but see head_past.go), so each replica may split and
 // join cells as it likes. A head never stands in for the cell on another replica.
 
-// Whole returns the whole cell of a head into which all fields were loaded.
-func (c *Cell) Whole() *Cell {
-	if !c.IsHead() {
-		return c
-	}
-	return c.Join(c.Loaded())
-}
+// RowSet returns the number of the rows that hold the head's fields. It is above 1.
+func (h Head) RowSet() uint32 { return h.rowSet }
 
-// FieldDelta returns a delta with the cell's state of the given sorted fields, and of the
-// fields loaded into a head. Unlike a head, it can be merged.
-func (c *Cell) FieldDelta(fields []Field) *Cell {
+// HasRowSet reports whether the cell is a head whose fields are in the row set with that number.
+func (c *Cell) HasRowSet(rowSet uint32) bool { return c.IsHead() && c.rowSet == rowSet }
+
+// Whole returns the whole cell of a head into which all fields were loaded.
+func (h Head) Whole() *Cell { return h.Join(h.Loaded()) }
+
+// FieldDelta returns a delta with the head's state of the given sorted fields, and of its
+// loaded fields. Unlike a head, it can be merged.
+func (h Head) FieldDelta(fields []Field) *Cell {
 	for i, f := range fields {
 		fields[i] = f.blank()
-		if known := c.LookupField(&f); known != nil {
+		if known := h.LookupField(&f); known != nil {
 			fields[i] = *known
 		}
 	}
-	return c.deltaOf(sorted.Union(append(c.expiries(), c.loaded...), fields, compareFields, func(f, _ Field) Field { return f }))
+	return h.deltaOf(sorted.Union(append(h.expiries(), h.loaded...), fields, compareFields, func(f, _ Field) Field { return f }))
 }
 
 // WithoutLoaded returns the head without its loaded fields.
-func (c *Cell) WithoutLoaded() *Cell {
-	if !c.IsHead() || c.loaded == nil && c.intervals == nil && c.result == nil {
-		return c
+func (h Head) WithoutLoaded() Head {
+	if h.loaded == nil && h.intervals == nil && h.result == nil {
+		return h
 	}
-	return c.cloneHead()
+	return h.clone()
 }
 
-// CanSplit reports whether Split works on the cell.
+// CanSplit reports whether Split works on the cell: it is a whole collection, with one generation.
 func (c *Cell) CanSplit() bool {
-	if c.Collection == nil || c.RowSet > 0 {
+	if c.Collection == nil || c.rowSet > 0 {
 		return false
 	}
 	_, agreed := c.begin() // else it takes all fields to tell which are visible
 	return agreed
 }
 
-// Split returns a cell's head, and the fields to store in the row set with the given number,
-// which is above 1.
-func (c *Cell) Split(rows uint32) (head *Cell, fields []Field) {
+// Split returns the head of a cell that [Cell.CanSplit], and the fields to store in the row set with
+// the given number, which is above 1.
+func (c *Cell) Split(rows uint32) (head Head, fields []Field) {
 	coll := *c.Collection
-	coll.RowSet, coll.Fields = rows, c.headFields()
+	coll.rowSet, coll.Fields = rows, c.headFields()
 	fields = make([]Field, 0, len(c.Fields))
 	for _, f := range c.Fields {
 		if f.Past = nil; f.Name[0] != 0 && !f.empty() {
 			fields = append(fields, f)
 		}
 	}
-	return c.withCollection(&coll).withEndsFrom(fields), fields
+	return Head{c.withCollection(&coll)}.withEndsFrom(fields), fields
 }
 
 // Join returns the whole cell of a head. fields are all fields of its row set, sorted.
-func (c *Cell) Join(fields []Field) *Cell {
-	return newCollectionCell(slices.Clone(c.Versions), c.Contributions, withPasts(c.Fields, fields), c.Missing)
+func (h Head) Join(fields []Field) *Cell {
+	return newCollectionCell(slices.Clone(h.Versions), h.Contributions, withPasts(h.Fields, fields), h.Missing)
 }
 
 // With returns the head with the given sorted fields loaded. Before a merge or a command, the
 // caller must load all stored fields that it names. Duplicates count once.
-func (c *Cell) With(fields []Field) *Cell {
-	next := c.cloneHead()
+func (h Head) With(fields []Field) Head {
+	next := h.clone()
 	fields = slices.CompactFunc(fields, func(f, g Field) bool { return compareFields(&f, &g) == 0 })
 	var headFields []Field
 	for i := range fields {
-		if at, found := search(c.Fields, &fields[i]); found && fields[i].Name[0] != 0 {
-			headFields = append(headFields, c.Fields[at])
+		if at, found := search(h.Fields, &fields[i]); found && fields[i].Name[0] != 0 {
+			headFields = append(headFields, h.Fields[at])
 		}
 	}
 	next.loaded = withPasts(headFields, fields)
 	return next
 }
 
-// cloneHead returns a shallow copy of a head with nothing loaded.
-func (c *Cell) cloneHead() *Cell {
+// clone returns a shallow copy of a head with nothing loaded.
+func (h Head) clone() Head {
 	next := &struct {
 		Cell
 		coll Collection
-	}{*c, *c.Collection}
+	}{*h.cell, *h.Collection}
 	next.Collection = &next.coll
 	next.loaded, next.intervals, next.result = nil, nil, nil
-	return &next.Cell
+	return Head{&next.Cell}
 }
 
 // withPasts adds to stored fields their Field.Past: the extra dots that each has observed. The
@@ -121,13 +122,13 @@ func (c *Cell) headFields() (fields []Field) {
 
 // Loaded returns the head's loaded fields as they are to be stored after a merge. An empty
 // field's row is to be deleted.
-func (c *Cell) Loaded() []Field { return withoutPasts(slices.Clone(c.loaded)) }
+func (h Head) Loaded() []Field { return withoutPasts(slices.Clone(h.loaded)) }
 
 // Unload is Loaded, but takes the fields out of the head. The caller must be the head's only
 // user.
-func (c *Cell) Unload() []Field {
-	fields := c.loaded
-	c.loaded, c.intervals, c.result = nil, nil, nil
+func (h Head) Unload() []Field {
+	fields := h.loaded
+	h.loaded, h.intervals, h.result = nil, nil, nil
 	return withoutPasts(fields)
 }
 
@@ -141,18 +142,18 @@ func withoutPasts(fields []Field) []Field {
 
 // OverLimit returns the head, marked to say that its projection was not loaded because it
 // exceeds Projection.Limit or MaxHeld.
-func (c *Cell) OverLimit() *Cell {
-	next := c.cloneHead()
+func (h Head) OverLimit() Head {
+	next := h.clone()
 	next.overLimit = true
 	return next
 }
 
-// IsOverLimit reports whether OverLimit has made the cell. No command may run on such a cell.
+// IsOverLimit reports whether [Head.OverLimit] has made the cell. No command may run on such a cell.
 func (c *Cell) IsOverLimit() bool { return c != nil && c.Collection != nil && c.overLimit }
 
 // WithResult returns the head with the answers to a projection's queries.
-func (c *Cell) WithResult(f *QueryResult) *Cell {
-	next, coll := *c, *c.Collection
+func (h Head) WithResult(f *QueryResult) Head {
+	next, coll := *h.cell, *h.Collection
 	coll.result, next.Collection = f, &coll
-	return &next
+	return Head{&next}
 }

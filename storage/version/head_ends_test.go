@@ -25,18 +25,18 @@ func (l *splitList) give(d *Cell) *Cell {
 	if !head.IsHead() {
 		return head
 	}
-	if head.AsSequence().LacksEnd(0) || head.AsSequence().LacksEnd(1) {
+	if headOf(head).LacksEnd(0) || headOf(head).LacksEnd(1) {
 		v := View{Kind: List, fields: l.rows}
 		v.generation, _ = GenerationOf(head.expiry(), 1)
 		shown := slices.Clone(v.Dense().fields)
 		left := shown[:min(len(shown), EndCacheLen)]
 		right := slices.Clone(shown[len(shown)-len(left):])
 		slices.Reverse(right)
-		head = head.AsSequence().WithEnd(0, left).AsSequence().WithEnd(1, right)
+		head = headOf(head).WithEnd(0, left).WithEnd(1, right).Cell()
 	}
-	names, all := head.FieldsToMerge(d)
+	names, all := headOf(head).FieldsToMerge(d)
 	if all {
-		return head.Join(l.rows)
+		return headOf(head).Join(l.rows)
 	}
 	var fields []Field
 	for i := range names {
@@ -44,18 +44,19 @@ func (l *splitList) give(d *Cell) *Cell {
 			fields = append(fields, l.rows[at])
 		}
 	}
-	return head.With(fields)
+	return headOf(head).With(fields).Cell()
 }
 
 // take stores what a merge has made.
 func (l *splitList) take(next *Cell) {
 	if !next.IsHead() {
 		if l.head, l.rows = next, nil; next.NumFields() > 2 {
-			l.head, l.rows = next.Split(2)
+			head, rows := next.Split(2)
+			l.head, l.rows = head.Cell(), rows
 		}
 		return
 	}
-	for _, f := range next.Loaded() {
+	for _, f := range headOf(next).Loaded() {
 		at, found := search(l.rows, &f)
 		switch {
 		case found && f.empty():
@@ -145,7 +146,7 @@ func TestEndsOfLists(t *testing.T) {
 // checkWalkEnds checks that a walk over the end caches, followed by one over the range that it
 // leaves, visits each element of a range once, in order.
 func checkWalkEnds(t *rapid.T, head, whole *Cell) {
-	first, behind := whole.AsSequence().ElementPositions()
+	first, behind := whole.Kind().ElementPositions()
 	bounds := [][]byte{first, behind}
 	for _, f := range whole.Fields {
 		bounds = append(bounds, f.Name)
@@ -164,7 +165,7 @@ func checkWalkEnds(t *rapid.T, head, whole *Cell) {
 			return names
 		}
 		var got []string
-		restFrom, restTo, done := head.AsSequence().WalkEnds(from, to, back, func(f *Field) bool {
+		restFrom, restTo, done := headOf(head).WalkEnds(from, to, back, func(f *Field) bool {
 			got = append(got, string(f.Name))
 			return true
 		})
@@ -186,19 +187,20 @@ func checkEnds(t *rapid.T, head, whole *Cell) {
 		return
 	}
 	want, _ := whole.View(1)
-	from, to := head.AsSequence().VisiblePositions()
+	from, to := headOf(head).VisiblePositions()
 	for at, f := range whole.Fields {
 		if bytes.Compare(f.Name, from) < 0 || bytes.Compare(f.Name, to) >= 0 {
 			t.Fatalf("element %d of %d lies beyond the ends", at, want.Len())
 		}
-		if head.AsSequence().IsAtEnd(&f) && !reflect.DeepEqual(head.AsSequence().AtEnd(&f), &f) {
-			t.Fatalf("element %d of %d is %+v at the end, and should be %+v", at, want.Len(), head.AsSequence().AtEnd(&f), f)
+		if headOf(head).IsAtEnd(&f) && !reflect.DeepEqual(headOf(head).AtEnd(&f), &f) {
+			t.Fatalf("element %d of %d is %+v at the end, and should be %+v", at, want.Len(), headOf(head).AtEnd(&f), f)
 		}
 		part := Projection{Ranks: []Ranks{{at, at}}}
-		if !head.AsSequence().HasRanks(part) {
+		if !headOf(head).HasRanks(part) {
 			continue
 		}
-		for _, c := range []*Cell{head, head.AsSequence().AtEnds(head.AsSequence().Elements(part))} { // as readers and writers get it
+		loaded, _ := headOf(head).AtEnds(headOf(head).Elements(part))
+		for _, c := range []*Cell{head, loaded.Cell()} { // as readers and writers get it
 			v, _ := c.View(1)
 			a, x := want.At(at)
 			if b, y := v.At(at); string(a) != string(b) || string(x) != string(y) {
@@ -215,7 +217,7 @@ func TestEndsOfListThatIsSortedSet(t *testing.T) {
 	set, _, _, _ := (*Cell)(nil).Edit(Mint{Actor: actorOf(0), Time: 1}, Edit{Kind: SortedSet, Changes: []FieldChange{{Name: []byte("m"), Value: []byte("1")}}})
 	list, _, _, _ := (*Cell)(nil).Edit(Mint{Actor: actorOf(1), Time: 2}, Edit{Kind: List, Push: &Push{Values: make([][]byte, 3)}})
 	head, fields := Merge(set, list).Split(2)
-	from, to := head.WithFirstPosition(head.AppendScorePosition(nil, &fields[3])).AsSequence().VisiblePositions()
+	from, to := head.WithFirstPosition(head.AppendScorePosition(nil, &fields[3])).VisiblePositions()
 	if first := fields[0].Name; bytes.Compare(first, from) < 0 || bytes.Compare(first, to) >= 0 {
 		t.Errorf("the element %x lies outside of %x to %x", first, from, to)
 	}

@@ -14,57 +14,57 @@ import (
 // FieldsToMerge returns the fields that must be loaded into the head before d is merged. If all
 // is true, the head must be joined with all of its fields instead. The caller must not modify
 // the result.
-func (c *Cell) FieldsToMerge(d *Cell) (fields []Field, all bool) {
+func (h Head) FieldsToMerge(d *Cell) (fields []Field, all bool) {
 	if d == nil {
 		return nil, false
 	}
-	if c.mergesByName(d) {
+	if h.mergesByName(d) {
 		return d.Fields, false // nearly always
 	}
-	return c.fieldsToMergeSlow(d)
+	return h.fieldsToMergeSlow(d)
 }
 
 // mergesByName reports the common case in which a merge needs exactly the fields that d names:
 // d is one write that does not touch the expiry, and the head has another single version and no
 // per-field state.
-func (c *Cell) mergesByName(d *Cell) bool {
-	return len(c.Fields)+len(c.Missing) == 0 && len(c.Versions) == 1 && d.isOneWrite() && d.Versions[0].Dot != c.Versions[0].Dot &&
+func (h Head) mergesByName(d *Cell) bool {
+	return len(h.Fields)+len(h.Missing) == 0 && len(h.Versions) == 1 && d.isOneWrite() && d.Versions[0].Dot != h.Versions[0].Dot &&
 		len(d.Fields) > 0 && d.Fields[0].Name[0] != 0
 }
 
 // fieldsToMergeSlow is FieldsToMerge for any two cells.
-func (c *Cell) fieldsToMergeSlow(d *Cell) (fields []Field, all bool) {
-	mine, theirs := c.observed(), d.observed()
-	if c.isCoveredBy(theirs) {
-		return nil, c.counters > 0 // d has, or has removed, every field of the head
+func (h Head) fieldsToMergeSlow(d *Cell) (fields []Field, all bool) {
+	mine, theirs := h.observed(), d.observed()
+	if h.isCoveredBy(theirs) {
+		return nil, h.counters > 0 // d has, or has removed, every field of the head
 	}
-	_, _, known := c.generationWith(d, mine, theirs)
+	_, _, known := h.generationWith(d, mine, theirs)
 	isNew := len(theirs.Without(mine)) > 0
-	return c.touchedFields(d, theirs), !known || !d.isDelta() && isNew && theirs.Overlaps(c.clock())
+	return h.touchedFields(d, theirs), !known || !d.isDelta() && isNew && theirs.Overlaps(h.clock())
 }
 
 // generationWith returns the merged expiry field of the head and d, and its Begin. known is
 // true if the generation stays the same, or a new one hides all fields. Otherwise it takes all
 // fields to tell which are visible.
-func (c *Cell) generationWith(d *Cell, mine, theirs vclock.DotSet) (expiry []Field, begin hlc.Timestamp, known bool) {
-	expiry = mergeFields(c.expiries(), d.expiries(), mine, theirs, mine.Union(theirs))
+func (h Head) generationWith(d *Cell, mine, theirs vclock.DotSet) (expiry []Field, begin hlc.Timestamp, known bool) {
+	expiry = mergeFields(h.expiries(), d.expiries(), mine, theirs, mine.Union(theirs))
 	if len(expiry) > 0 {
 		if begin, known = beginOf(&expiry[0]); !known {
 			return expiry, begin, false
 		}
 	}
-	was, _ := c.begin()
-	hidesAll := !slices.ContainsFunc(c.kinds, func(k kindCount) bool { return k.latest >= begin })
+	was, _ := h.begin()
+	hidesAll := !slices.ContainsFunc(h.kinds, func(k kindCount) bool { return k.latest >= begin })
 	return expiry, begin, begin == was || hidesAll
 }
 
 // touchedFields returns the fields that a merge with d may change: d's own fields, and blanks
 // for the fields of the head that d may have removed, because their Past overlaps theirs, the
 // dots that d has observed.
-func (c *Cell) touchedFields(d *Cell, theirs vclock.DotSet) []Field {
+func (h Head) touchedFields(d *Cell, theirs vclock.DotSet) []Field {
 	var known []Field
-	for i := range c.Fields {
-		if f := &c.Fields[i]; f.Past.Overlaps(theirs) && f.Name[0] != 0 && !f.standsForSpilled() {
+	for i := range h.Fields {
+		if f := &h.Fields[i]; f.Past.Overlaps(theirs) && f.Name[0] != 0 && !f.standsForSpilled() {
 			known = append(known, f.blank())
 		}
 	}
@@ -73,43 +73,43 @@ func (c *Cell) touchedFields(d *Cell, theirs vclock.DotSet) []Field {
 }
 
 // mergeIntoHead is Merge for a head into which the FieldsToMerge are loaded.
-func (c *Cell) mergeIntoHead(d *Cell) *Cell {
-	if next, ok := c.applyNextEditToHead(d); ok {
+func (h Head) mergeIntoHead(d *Cell) *Cell {
+	if next, ok := h.applyNextEditToHead(d); ok {
 		return next
 	}
-	mine, theirs := c.observed(), d.observed()
+	mine, theirs := h.observed(), d.observed()
 	all := mine.Union(theirs)
-	versions := mergeVersions(c.Versions, d.Versions)
-	if c.isCoveredBy(theirs) {
+	versions := mergeVersions(h.Versions, d.Versions)
+	if h.isCoveredBy(theirs) {
 		// d has observed everything in the head, so it holds every field that survives.
 		missing := clockOf(versions).Without(all)
-		next := newCollectionCell(versions, mergeContributions(c.Contributions, d.Contributions), mergeFields(c.expiries(), d.fields(), nil, theirs, all), missing)
-		if next.digest == c.digest {
-			return c
+		next := newCollectionCell(versions, mergeContributions(h.Contributions, d.Contributions), mergeFields(h.expiries(), d.fields(), nil, theirs, all), missing)
+		if next.digest == h.digest {
+			return h.cell
 		}
 		return next
 	}
-	coll := c.mutableCopy()
+	coll := h.mutableCopy()
 	coll.Missing = clockOf(versions).Without(all)
 	// A reader may have loaded more fields than d names.
-	touched := sorted.Union(c.touchedFields(d, theirs), c.loaded, compareFields, func(f, _ Field) Field { return f })
-	expiry, begin, _ := c.generationWith(d, mine, theirs)
-	if was, _ := c.begin(); was != begin {
+	touched := sorted.Union(h.touchedFields(d, theirs), h.loaded, compareFields, func(f, _ Field) Field { return f })
+	expiry, begin, _ := h.generationWith(d, mine, theirs)
+	if was, _ := h.begin(); was != begin {
 		for i := range coll.kinds {
 			coll.kinds[i].visible, coll.kinds[i].metadata, coll.kinds[i].expiring = 0, 0, nil
 		}
 		coll.ends = nil
 	}
-	for _, e := range c.expiries() {
+	for _, e := range h.expiries() {
 		coll.toggleField(&e, -1, begin)
 	}
 	for _, e := range expiry {
 		coll.toggleField(&e, 1, begin)
 	}
-	had := c.lookupFields(touched)
+	had := h.lookupFields(touched)
 	loaded := coll.replaceFields(had, mergeFields(had, d.lookupFields(touched), mine, theirs, all), begin)
-	coll.Fields = c.headFieldsAfter(expiry, loaded, all) // no other field's Past has any of theirs
-	return c.newHead(versions, mergeContributions(c.Contributions, d.Contributions), coll, loaded).orWhole()
+	coll.Fields = h.headFieldsAfter(expiry, loaded, all) // no other field's Past has any of theirs
+	return h.newHead(versions, mergeContributions(h.Contributions, d.Contributions), coll, loaded).orWhole()
 }
 
 // lookupFields returns the cell's state of each of fields; a field that it lacks is blank.
@@ -143,8 +143,8 @@ func (c *Collection) replaceFields(had, merged []Field, begin hlc.Timestamp) []F
 
 // headFieldsAfter returns the head's own fields with another expiry, and with the Pasts of the sorted
 // fields that a merge has changed. observed is what all fields have observed after it.
-func (c *Cell) headFieldsAfter(expiry, changed []Field, observed vclock.DotSet) []Field {
-	rest := Span{}.Of(c.Fields)
+func (h Head) headFieldsAfter(expiry, changed []Field, observed vclock.DotSet) []Field {
+	rest := Span{}.Of(h.Fields)
 	out := append(make([]Field, 0, len(expiry)+len(rest)+min(len(rest), len(changed))), expiry...)
 	for i := range changed {
 		f := &changed[i]
@@ -156,23 +156,23 @@ func (c *Cell) headFieldsAfter(expiry, changed []Field, observed vclock.DotSet) 
 			out = append(out, Field{Name: f.Name, hash: f.hash, Past: f.Past})
 		}
 	}
-	return appendSpilled(append(out, rest...), c.spilledDots().Without(observed))
+	return appendSpilled(append(out, rest...), h.spilledDots().Without(observed))
 }
 
-// newHead builds the head that a merge has produced, or returns c if nothing has changed.
-func (c *Cell) newHead(versions []Version, contributions []Contribution, coll Collection, loaded []Field) *Cell {
+// newHead builds the head that a merge has produced, or returns h if nothing has changed.
+func (h Head) newHead(versions []Version, contributions []Contribution, coll Collection, loaded []Field) Head {
 	next := &Cell{Versions: versions, Contributions: contributions, Collection: &coll}
-	if next.encode(); next.digest == c.digest {
-		return c
+	if next.encode(); next.digest == h.digest {
+		return h
 	}
 	next.loaded = loaded
-	return next
+	return Head{next}
 }
 
 // orWhole turns a head without field rows back into an ordinary cell.
-func (c *Cell) orWhole() *Cell {
-	if c.isEmpty() && !c.HasSpilledPasts() {
-		return newCollectionCell(slices.Clone(c.Versions), c.Contributions, c.Fields, c.Missing)
+func (h Head) orWhole() *Cell {
+	if h.isEmpty() && !h.HasSpilledPasts() {
+		return newCollectionCell(slices.Clone(h.Versions), h.Contributions, h.Fields, h.Missing)
 	}
-	return c
+	return h.cell
 }

@@ -15,13 +15,13 @@ import (
 // all fields. The byte's lower bits are the kind.
 const FirstOrder = 0x40
 
-// AppendScorePosition appends to dst the score position of f in the sorted set whose head is c.
+// AppendScorePosition appends to dst the score position of f in the sorted set.
 // It returns nil if f is invisible, or no member.
-func (c *Cell) AppendScorePosition(dst []byte, f *Field) []byte {
+func (h Head) AppendScorePosition(dst []byte, f *Field) []byte {
 	if Kind(f.Name[0]) != SortedSet {
 		return nil
 	}
-	value, ok := c.VisibleValue(f)
+	value, ok := h.VisibleValue(f)
 	if !ok {
 		return nil
 	}
@@ -30,8 +30,8 @@ func (c *Cell) AppendScorePosition(dst []byte, f *Field) []byte {
 
 // FirstPosition returns a lower bound for the score positions of a large sorted set. It is
 // stored, so that finding the first member does not scan past a million removed ones.
-func (c *Cell) FirstPosition() []byte {
-	if first, _ := c.endBounds(); len(first) > 0 && first[0] == zset.Prefix { // else the bound is from when the key was a list
+func (h Head) FirstPosition() []byte {
+	if first, _ := h.endBounds(); len(first) > 0 && first[0] == zset.Prefix { // else the bound is from when the key was a list
 		return first
 	}
 	return []byte{zset.Prefix}
@@ -44,21 +44,21 @@ const MaxFirstPosition = 1 << 10
 
 // WithFirstPosition returns the head with another lower bound. It does nothing while the key
 // still has list or stream fields, which need the ends for themselves.
-func (c *Cell) WithFirstPosition(position []byte) *Cell {
-	if c.of(List).fields+c.of(Stream).fields > 0 {
-		return c
+func (h Head) WithFirstPosition(position []byte) Head {
+	if h.of(List).fields+h.of(Stream).fields > 0 {
+		return h
 	}
-	coll := c.mutableCopy()
+	coll := h.mutableCopy()
 	coll.ends = &ends{{bound: bytes.Clone(position[:min(len(position), MaxFirstPosition)])}, {bound: []byte{zset.Prefix + 1}}}
-	coll.Fields = slices.Clone(c.Fields)
-	return c.withCollection(&coll)
+	coll.Fields = slices.Clone(h.Fields)
+	return Head{h.withCollection(&coll)}
 }
 
-// IsSortedSet reports whether the cell is the head of a large sorted set.
-func (c *Cell) IsSortedSet() bool { return c.IsHead() && c.Kind() == SortedSet }
+// IsSortedSet reports whether this is the head of a sorted set.
+func (h Head) IsSortedSet() bool { return h.Kind() == SortedSet }
 
 // NumMembers returns how many members of a large sorted set are visible.
-func (c *Cell) NumMembers() int { return int(c.of(SortedSet).visible) }
+func (h Head) NumMembers() int { return int(h.of(SortedSet).visible) }
 
 // Each field of a large hash that expires has an expiry position for its order row, as a member of
 // a sorted set has a score position (package zset). Expiry positions sort by time, and then by name.
@@ -67,19 +67,19 @@ const (
 	expiryPositionLen = 1 + 8 // without the name
 )
 
-// HasOrderRows reports whether the cell is the head of a sorted set, or of a hash with fields that
+// HasOrderRows reports whether this is the head of a sorted set, or of a hash with fields that
 // expire.
-func (c *Cell) HasOrderRows() bool {
-	return c.IsSortedSet() || c.IsHead() && c.FieldExpiries().Fields > 0
+func (h Head) HasOrderRows() bool {
+	return h.IsSortedSet() || h.FieldExpiries().Fields > 0
 }
 
 // AppendOrderPosition appends to dst the score position or the expiry position of f in the
-// collection whose head is c. It returns nil if f has neither.
-func (c *Cell) AppendOrderPosition(dst []byte, f *Field) []byte {
+// collection. It returns nil if f has neither.
+func (h Head) AppendOrderPosition(dst []byte, f *Field) []byte {
 	if Kind(f.Name[0]) != Hash {
-		return c.AppendScorePosition(dst, f)
+		return h.AppendScorePosition(dst, f)
 	}
-	at := c.AsHash().FieldExpiry(f)
+	at := h.FieldExpiry(f)
 	if at == 0 {
 		return nil
 	}

@@ -16,15 +16,15 @@ import (
 // join or a transfer all of them.
 
 // spilledDots returns the union of the spilled Pasts.
-func (c *Cell) spilledDots() vclock.DotSet {
-	if f := c.fields(); len(f) > 0 && f[len(f)-1].standsForSpilled() {
+func (h Head) spilledDots() vclock.DotSet {
+	if f := h.fields(); len(f) > 0 && f[len(f)-1].standsForSpilled() {
 		return f[len(f)-1].Past
 	}
 	return nil
 }
 
 // HasSpilledPasts reports whether the cell is a head that has spilled Pasts.
-func (c *Cell) HasSpilledPasts() bool { return c.IsHead() && len(c.spilledDots()) > 0 }
+func (c *Cell) HasSpilledPasts() bool { return c.IsHead() && len(Head{c}.spilledDots()) > 0 }
 
 // appendSpilled appends the field that stands for spilled Pasts, if they have any dots.
 func appendSpilled(fields []Field, dots vclock.DotSet) []Field {
@@ -37,25 +37,25 @@ func appendSpilled(fields []Field, dots vclock.DotSet) []Field {
 }
 
 // SpillPasts returns the head without its fields' Pasts, and those Pasts. Loaded fields stay loaded.
-func (c *Cell) SpillPasts() (head *Cell, pasts []Field) {
-	pasts, dots := Span{}.Of(c.Fields), c.spilledDots()
+func (h Head) SpillPasts() (head Head, pasts []Field) {
+	pasts, dots := Span{}.Of(h.Fields), h.spilledDots()
 	for i := range pasts {
 		dots = dots.Union(pasts[i].Past)
 	}
-	return c.withHeadFields(appendSpilled(c.expiries(), dots)), pasts
+	return h.withHeadFields(appendSpilled(h.expiries(), dots)), pasts
 }
 
 // WithPasts returns the head with some sorted Pasts that it has spilled, or with all of them.
-func (c *Cell) WithPasts(pasts []Field, all bool) *Cell {
-	observed, pasts := c.observed(), slices.Clone(pasts)
+func (h Head) WithPasts(pasts []Field, all bool) Head {
+	observed, pasts := h.observed(), slices.Clone(pasts)
 	for i := range pasts {
 		pasts[i].Past = pasts[i].Past.Without(observed) // rows are not rewritten when missing writes arrive
 	}
-	fields := slices.Concat(c.expiries(), sorted.Union(Span{}.Of(c.Fields), pasts, compareFields, mergePasts))
+	fields := slices.Concat(h.expiries(), sorted.Union(Span{}.Of(h.Fields), pasts, compareFields, mergePasts))
 	if !all {
-		fields = appendSpilled(fields, c.spilledDots())
+		fields = appendSpilled(fields, h.spilledDots())
 	}
-	return c.withHeadFields(fields)
+	return h.withHeadFields(fields)
 }
 
 func mergePasts(f, g Field) Field {
@@ -63,10 +63,10 @@ func mergePasts(f, g Field) Field {
 	return f
 }
 
-func (c *Cell) withHeadFields(fields []Field) *Cell {
-	coll := *c.Collection
+func (h Head) withHeadFields(fields []Field) Head {
+	coll := *h.Collection
 	coll.Fields = fields
-	return c.withCollection(&coll)
+	return Head{h.withCollection(&coll)}
 }
 
 // PastCell returns the cell for the row of a spilled Past, which holds stored so far.

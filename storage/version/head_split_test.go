@@ -25,7 +25,7 @@ func (s *twice) ready(p Projection, now int64, e *Edit, seen *Context) *Cell {
 	if !c.IsHead() {
 		return c
 	}
-	if c = c.With(s.cut.some(p.Fields())); c.VisibleCountUnknown(now) || c.NeedsAll(now, e, seen) {
+	if c = headOf(c).With(s.cut.some(p.Fields())).Cell(); c.VisibleCountUnknown(now) || headOf(c).NeedsAll(now, e, seen) {
 		return s.cut.whole()
 	}
 	return c
@@ -40,7 +40,7 @@ func (s *twice) reader(p Projection, now int64) *Cell {
 	if c.VisibleCountUnknown(now) {
 		return s.cut.whole()
 	}
-	return c.With(s.cut.some(p.Fields()))
+	return headOf(c).With(s.cut.some(p.Fields())).Cell()
 }
 
 type twiceWorld struct {
@@ -175,7 +175,7 @@ func (w *twiceWorld) checkLength(r *twice, now int64) {
 	if !h.IsHead() || h.VisibleCountUnknown(now) {
 		return
 	}
-	for _, c := range []*Cell{r.cut.counted(now), h.With(r.cut.some(r.whole.Fields))} {
+	for _, c := range []*Cell{r.cut.counted(now), headOf(h).With(r.cut.some(r.whole.Fields)).Cell()} {
 		if u, exists := c.View(now); ok != exists || u.Len() != v.Len() || u.Kind != v.Kind {
 			w.fail("at %d there are %d of kind %v, %v, not %d of kind %v, %v", now, u.Len(), u.Kind, exists, v.Len(), v.Kind, ok)
 		}

@@ -28,7 +28,7 @@ func (c *Cell) Stripped() *Cell {
 // only their counts and the expiry. The digest stays the same.
 func (c *Cell) strippedTo(versions []Version) *Cell {
 	coll := *c.Collection
-	coll.RowSet, coll.Fields, coll.simple = summaryRowSet, c.headFields(), false
+	coll.rowSet, coll.Fields, coll.simple = summaryRowSet, c.headFields(), false
 	s := &Cell{Versions: versions, Contributions: c.Contributions, Collection: &coll, digest: c.digest}
 	meta := c.enc[:offsetMeta+int(binary.LittleEndian.Uint32(c.enc[offsetLength:]))]
 	e := encoder{buf: slices.Clone(meta), compact: true}
@@ -47,7 +47,7 @@ func mergeSummaries(a, b *Cell) *Cell {
 		a, b, mine, theirs = b, a, theirs, mine
 	}
 	all := mine.Union(theirs)
-	c := &Cell{Versions: mergeVersions(a.Versions, b.Versions), Contributions: mergeContributions(a.Contributions, b.Contributions), Collection: &Collection{RowSet: summaryRowSet}}
+	c := &Cell{Versions: mergeVersions(a.Versions, b.Versions), Contributions: mergeContributions(a.Contributions, b.Contributions), Collection: &Collection{rowSet: summaryRowSet}}
 	if a != nil && a.Collection != nil {
 		c.kinds, c.dead, c.counters = cloneCounts(nil, a.kinds), a.dead, a.counters
 	}

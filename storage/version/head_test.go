@@ -34,13 +34,13 @@ func (s *splitCell) whole() *Cell {
 	if !s.head.IsHead() {
 		return s.head
 	}
-	return s.head.Join(s.some(slices.Collect(maps.Values(s.fields))))
+	return headOf(s.head).Join(s.some(slices.Collect(maps.Values(s.fields))))
 }
 
 // expiries returns the fields' expiries in order, as a replica's index has them.
 func (s *splitCell) expiries() (sorted []int64) {
 	for _, f := range s.fields {
-		if expiry := s.head.AsHash().FieldExpiry(&f); expiry != 0 {
+		if expiry := s.head.FieldExpiry(&f); expiry != 0 {
 			sorted = append(sorted, expiry)
 		}
 	}
@@ -50,31 +50,30 @@ func (s *splitCell) expiries() (sorted []int64) {
 
 // counted returns the head for a reader of its length at the Unix time now, in ms.
 func (s *splitCell) counted(now int64) *Cell {
-	if !s.head.AsHash().ExpiredCountUnknown(now) {
+	if !s.head.IsHead() || !headOf(s.head).ExpiredCountUnknown(now) {
 		return s.head
 	}
 	expired, _ := slices.BinarySearch(s.expiries(), now+1)
-	return s.head.AsHash().WithExpiredCount(expired)
+	return headOf(s.head).WithExpiredCount(expired).Cell()
 }
 
 // store stores the result of a merge, and splits it if possible.
 func (s *splitCell) store(c *Cell) {
 	switch {
 	case c.IsHead():
-		for _, f := range c.Loaded() {
+		for _, f := range headOf(c).Loaded() {
 			if delete(s.fields, string(f.Name)); len(f.Live)+len(f.Contributions) > 0 {
 				s.fields[string(f.Name)] = f
 			}
 		}
-		if s.head = c; c.HasLooseExpiryBounds() {
+		if s.head = c; headOf(c).HasLooseExpiryBounds() {
 			expiries := s.expiries()
-			s.head = c.AsHash().WithExpiryBounds(expiries[0], expiries[len(expiries)-1])
+			s.head = headOf(c).WithExpiryBounds(expiries[0], expiries[len(expiries)-1]).Cell()
 		}
 	case c != nil && c.Collection != nil && c.CanSplit():
-		var fields []Field
+		head, fields := c.Split(2)
 		s.rows++
-		s.head, fields = c.Split(2)
-		s.fields = map[string]Field{}
+		s.head, s.fields = head.Cell(), map[string]Field{}
 		for _, f := range fields {
 			s.fields[string(f.Name)] = f
 		}
@@ -87,8 +86,8 @@ func (s *splitCell) store(c *Cell) {
 func (s *splitCell) merge(d *Cell) {
 	c := s.head
 	if c.IsHead() {
-		names, all := c.FieldsToMerge(d)
-		if c = c.With(s.some(names)); all {
+		names, all := headOf(c).FieldsToMerge(d)
+		if c = headOf(c).With(s.some(names)).Cell(); all {
 			c = s.whole()
 		}
 	}
@@ -109,8 +108,8 @@ func TestSplitCollections(t *testing.T) {
 			if rapid.IntRange(0, 2).Draw(t, "a part") == 0 { // that was read elsewhere
 				d = Projection{Names: [][]byte{[]byte(rapid.SampledFrom(someFields).Draw(t, "name"))}}.of(d)
 			}
-			if h := stored.head; h.IsHead() && h.mergesByName(d) {
-				names, all := h.fieldsToMergeSlow(d)
+			if h := stored.head; h.IsHead() && headOf(h).mergesByName(d) {
+				names, all := headOf(h).fieldsToMergeSlow(d)
 				if all || !slices.EqualFunc(names, d.Fields, func(f, g Field) bool { return compareFields(&f, &g) == 0 }) {
 					t.Fatalf("%s\na merge of %+v into %+v needs %v, %t", strings.Join(w.log, "\n"), d, h, names, all)
 				}
@@ -149,10 +148,10 @@ func TestNextWriteNeedsItsFields(t *testing.T) {
 	}
 	_, delta := edit(whole, Mint{Actor: actorOf(2), Time: 3, Now: 1}, "a")
 	var stored splitCell
-	if stored.store(whole.State()); !stored.head.mergesByName(delta) {
+	if stored.store(whole.State()); !headOf(stored.head).mergesByName(delta) {
 		t.Fatalf("%+v into %+v", delta, stored.head)
 	}
-	if names, all := stored.head.fieldsToMergeSlow(delta); all || len(names) != 1 || string(names[0].Name) != string(delta.Fields[0].Name) {
+	if names, all := headOf(stored.head).fieldsToMergeSlow(delta); all || len(names) != 1 || string(names[0].Name) != string(delta.Fields[0].Name) {
 		t.Errorf("it needs %v, %t", names, all)
 	}
 }
@@ -205,11 +204,11 @@ func TestFieldReadMeetsDelete(t *testing.T) {
 	whole := set(old, Mint{Actor: actorOf(0), Time: 3}, "f")
 	p := Projection{Kind: Hash, Names: [][]byte{[]byte("f")}}
 	head, fields := whole.Split(2)
-	stored := splitCell{head: head, fields: map[string]Field{}}
+	stored := splitCell{head: head.Cell(), fields: map[string]Field{}}
 	for _, f := range fields {
 		stored.fields[string(f.Name)] = f
 	}
-	read := Merge(head.With(stored.some(p.Fields())), p.of(deleted))
+	read := Merge(head.With(stored.some(p.Fields())).Cell(), p.of(deleted))
 	if v, _ := read.View(4); len(v.Siblings([]byte("f"))) != 1 {
 		t.Error("the read finds nothing")
 	}
@@ -230,7 +229,8 @@ func TestHeadHasTheString(t *testing.T) {
 		for _, mine := range w.replicas {
 			head := mine.cell.State()
 			if head.IsCollection() && head.CanSplit() {
-				head, _ = head.Split(2)
+				split, _ := head.Split(2)
+				head = split.Cell()
 			}
 			for _, theirs := range slices.Concat(w.replicas, w.network) {
 				answer := Merge(theirs.cell, written).State()

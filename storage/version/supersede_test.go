@@ -24,7 +24,7 @@ func TestSupersedes(t *testing.T) {
 				supersedes := c.Supersedes(old)
 				if old.CanSplit() && !old.IsDelta {
 					head, _ := old.Split(2)
-					supersedes = supersedes || c.Supersedes(head)
+					supersedes = supersedes || c.Supersedes(head.Cell())
 				}
 				if supersedes && !bytes.Equal(mergeFully(old, c).Bytes(), c.Bytes()) {
 					t.Fatalf("%s\n%v supersedes\n%v, but their merge is\n%v", strings.Join(w.log, "\n"), c, old, mergeFully(old, c))

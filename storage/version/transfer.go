@@ -9,35 +9,35 @@ import (
 // This file merges a peer's large collection in place, one span of fields at a time, while both
 // sides keep writing. Each field merges as always. But a head cannot record that only a span of
 // its fields has observed some dots, so it claims none of the peer's dots until the transfer is
-// complete ([Cell.FinishTransfer]). Until then it has field versions whose dots it has not
+// complete ([Head.FinishTransfer]). Until then it has field versions whose dots it has not
 // observed, as if those writes were still in flight. A field always counts as having observed
 // its own live versions.
 
-// KeyDelta returns a delta with only the cell's versions and expiry.
-func (c *Cell) KeyDelta() *Cell {
+// KeyDelta returns a delta with only the head's versions and expiry.
+func (h Head) KeyDelta() *Cell {
 	gen := namedField(expiryName)
-	if known := c.expiry(); !known.empty() {
+	if known := h.expiry(); !known.empty() {
 		gen = *known
 	}
-	return c.deltaOf([]Field{gen})
+	return h.deltaOf([]Field{gen})
 }
 
 // MergeSpan returns the head after merging a peer's fields in a span. peerHead may be current
 // or older. localFields and peerFields are all stored fields in the span.
-func (c *Cell) MergeSpan(peerHead *Cell, s Span, localFields, peerFields []Field) *Cell {
+func (h Head) MergeSpan(peerHead Head, s Span, localFields, peerFields []Field) Head {
 	peerFields = withPasts(s.Of(peerHead.Fields), peerFields)
 	had := slices.Clone(peerFields)
 	for i := range had {
 		had[i] = had[i].blank()
 	}
-	had = sorted.Union(withPasts(s.Of(c.Fields), localFields), had, compareFields, func(f, _ Field) Field { return f })
-	observed := c.observed()
-	coll := c.mutableCopy()
-	begin, _ := c.begin()
+	had = sorted.Union(withPasts(s.Of(h.Fields), localFields), had, compareFields, func(f, _ Field) Field { return f })
+	observed := h.observed()
+	coll := h.mutableCopy()
+	begin, _ := h.begin()
 	loaded := coll.replaceFields(had, mergeFields(had, peerFields, observed, peerHead.observed(), observed), begin)
-	coll.Fields = c.headFieldsAfter(c.expiries(), loaded, observed)
-	next := c.newHead(slices.Clone(c.Versions), c.Contributions, coll, loaded)
-	if next != c { // nearly all fields are the same on both sides
+	coll.Fields = h.headFieldsAfter(h.expiries(), loaded, observed)
+	next := h.newHead(slices.Clone(h.Versions), h.Contributions, coll, loaded)
+	if next != h { // nearly all fields are the same on both sides
 		next.loaded = slices.DeleteFunc(loaded, func(f Field) bool {
 			at, _ := search(had, &f)
 			return had[at].sum() == f.sum()
@@ -48,23 +48,23 @@ func (c *Cell) MergeSpan(peerHead *Cell, s Span, localFields, peerFields []Field
 
 // FinishTransfer returns the head once all spans are merged. peerHead is the peer's head when
 // the transfer began: the result has observed every dot that peerHead had observed.
-func (c *Cell) FinishTransfer(peerHead *Cell) *Cell {
-	observed := c.observed().Union(peerHead.observed())
-	versions := mergeVersions(c.Versions, peerHead.Versions)
-	coll := c.mutableCopy()
+func (h Head) FinishTransfer(peerHead Head) *Cell {
+	observed := h.observed().Union(peerHead.observed())
+	versions := mergeVersions(h.Versions, peerHead.Versions)
+	coll := h.mutableCopy()
 	coll.Missing = clockOf(versions).Without(observed)
-	coll.Fields = slices.Clone(c.Fields)
+	coll.Fields = slices.Clone(h.Fields)
 	for i := range coll.Fields {
 		coll.Fields[i].Past = coll.Fields[i].Past.Without(observed)
 	}
-	return c.newHead(versions, mergeContributions(c.Contributions, peerHead.Contributions), coll, nil).orWhole()
+	return h.newHead(versions, mergeContributions(h.Contributions, peerHead.Contributions), coll, nil).orWhole()
 }
 
 // FilterLate returns d without the field versions that the peer had already replaced, among the
 // fields up to last that a running transfer has merged. Otherwise a late write would resurrect
-// these versions. The fields that d names must be loaded into the head c.
-func (c *Cell) FilterLate(d, peerHead *Cell, last *Field) *Cell {
-	if c.isCoveredBy(d.observed()) {
+// these versions. The fields that d names must be loaded into the head.
+func (h Head) FilterLate(d *Cell, peerHead Head, last *Field) *Cell {
+	if h.isCoveredBy(d.observed()) {
 		return d
 	}
 	observed, late := peerHead.observed(), false
@@ -72,7 +72,7 @@ func (c *Cell) FilterLate(d, peerHead *Cell, last *Field) *Cell {
 	done := Span{Last: last}.Of(fields)
 	for i := range done {
 		f, had := &done[i], &Field{}
-		if known := c.LookupField(f); known != nil {
+		if known := h.LookupField(f); known != nil {
 			had = known
 		}
 		live, contributions := f.survivors(observed, nil, had), f.survivingContributions(observed, nil, had)

@@ -61,14 +61,14 @@ func (r *paged) forget() {
 func (r *paged) merge(t told) {
 	c, d := r.cut.head, t.cell
 	if c.IsHead() {
-		names, all := c.FieldsToMerge(d)
-		if c = c.With(r.cut.some(names)); all {
+		names, all := headOf(c).FieldsToMerge(d)
+		if c = headOf(c).With(r.cut.some(names)).Cell(); all {
 			c = r.cut.whole()
 		}
 	}
 	r.hears(t)
 	if r.last != nil && c.IsHead() {
-		d = c.FilterLate(d, r.theirs, r.last)
+		d = headOf(c).FilterLate(d, headOf(r.theirs), r.last)
 	}
 	r.cut.store(Merge(c, d).State())
 }
@@ -118,9 +118,9 @@ func (w *pagedWorld) takeIn(i int) {
 		if r.from == i || !other.cut.head.IsHead() {
 			return
 		}
-		r.theirs, r.answer = other.cut.head.WithoutLoaded(), other.whole
+		r.theirs, r.answer = headOf(other.cut.head).WithoutLoaded().Cell(), other.whole
 		w.log = append(w.log, fmt.Sprintf("%d takes in %d", i, r.from))
-		r.merge(told{r.theirs.KeyDelta(), r.theirs.KeyDelta()})
+		r.merge(told{headOf(r.theirs).KeyDelta(), headOf(r.theirs).KeyDelta()})
 		if !r.cut.head.IsHead() {
 			r.forget()
 			return
@@ -140,17 +140,17 @@ func (w *pagedWorld) takeIn(i int) {
 		}
 	}
 	all := func(c *splitCell) []Field { return s.Of(c.some(slices.Collect(maps.Values(c.fields)))) }
-	r.cut.store(r.cut.head.MergeSpan(r.theirs, s, all(&r.cut), all(&other.cut)))
+	r.cut.store(headOf(r.cut.head).MergeSpan(headOf(r.theirs), s, all(&r.cut), all(&other.cut)).Cell())
 	for _, name := range pagedFields {
 		if f := s.Of([]Field{newField(Hash, []byte(name))}); len(f) > 0 {
-			r.at[name] = Merge(r.at[name], r.theirs.With(all(&other.cut)).FieldDelta(f))
+			r.at[name] = Merge(r.at[name], headOf(r.theirs).With(all(&other.cut)).FieldDelta(f))
 		}
 	}
 	w.log = append(w.log, fmt.Sprintf("%d has taken in %+v of %d", i, s, r.from))
 	if r.last = s.Last; r.last != nil {
 		return
 	}
-	r.cut.store(r.cut.head.FinishTransfer(r.theirs))
+	r.cut.store(headOf(r.cut.head).FinishTransfer(headOf(r.theirs)))
 	if left := r.theirs.observed().Without(r.cut.head.observed()); len(left) > 0 {
 		w.fail("%d has taken in all of %d, and has not settled %v", i, r.from, left)
 	}
@@ -252,9 +252,9 @@ func TestPartialTransfer(t *testing.T) {
 	other, _ := edit(nil, 0, set(pagedFields...))
 	theirs, fields := other.Split(2)
 	half := func() (r paged) {
-		r = paged{at: map[string]*Cell{}, theirs: theirs, last: &fields[3]}
+		r = paged{at: map[string]*Cell{}, theirs: theirs.Cell(), last: &fields[3]}
 		r.cut.store(theirs.KeyDelta().State())
-		r.cut.store(r.cut.head.MergeSpan(theirs, Span{Last: r.last}, nil, fields[:4]))
+		r.cut.store(headOf(r.cut.head).MergeSpan(theirs, Span{Last: r.last}, nil, fields[:4]).Cell())
 		return r
 	}
 	check := func(what string, c *Cell, want int) {

@@ -146,7 +146,7 @@ var lines = [][]string{
 	{"storage/rdb/rdbfile"},
 	{"storage/rdb"},
 	{"storage"},
-	{"storage/rowkey"},
+	{"storage/rowkey", "storage/version/celltest"},
 	{"storage/storagetest", "storage/version"},
 	{"storage/version/vclock", "storage/version/zset"},
 	{

@@ -113,8 +113,8 @@ func readCells(s *storage.Store, from, to []byte, take func(row []byte, cell *ve
 		if err == nil {
 			cell, err = version.DecodeCell(bytes.Clone(value))
 		}
-		if err == nil && cell.IsHead() {
-			cell, err = join(s, row, cell)
+		if head, ok := cell.AsHead(); ok {
+			cell, err = join(s, row, head)
 		}
 		if err == nil {
 			err = take(row, cell)
@@ -127,9 +127,9 @@ func readCells(s *storage.Store, from, to []byte, take func(row []byte, cell *ve
 }
 
 // join returns the whole cell of a large collection, whose fields are in rows of their own.
-func join(s *storage.Store, row []byte, head *version.Cell) (*version.Cell, error) {
+func join(s *storage.Store, row []byte, head version.Head) (*version.Cell, error) {
 	var fields []version.Field
-	from, to := rowkey.FieldRows(row, head.RowSet)
+	from, to := rowkey.FieldRows(row, head.RowSet())
 	err := s.Scan(context.Background(), from, to, 0, func(_, value []byte, err error) (bool, error) {
 		var cell *version.Cell
 		if err == nil {

@@ -28,7 +28,8 @@ type fieldReader struct {
 
 // copyOf returns a head with the means to read its fields.
 func (r *fieldReader) copyOf(head keyCopy) version.Copy {
-	prefix := collection.RowPrefix(r.row, head.cell.RowSet)
+	h, _ := head.cell.AsHead()
+	prefix := collection.RowPrefix(r.row, h.RowSet())
 	return version.Copy{Cell: head.cell, Walk: func(from, to []byte, back bool, fn func(*version.Field) bool) {
 		if r.err != nil {
 			return

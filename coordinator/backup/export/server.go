@@ -136,11 +136,12 @@ func (e *Exporter) readPage(ctx context.Context, rows *storage.Snapshot, q *requ
 // joinIfSmall returns the whole cell of an encoded head, or the head if the cell would not fit
 // into a page. Reading the fields separately takes several requests.
 func joinIfSmall(rows *storage.Snapshot, key, encoded []byte) ([]byte, error) {
-	head, err := storage.DecodeCell(key, encoded, nil)
-	if err != nil {
-		return nil, err
+	cell, err := storage.DecodeCell(key, encoded, nil)
+	head, ok := cell.AsHead()
+	if !ok {
+		return cell.Bytes(), err
 	}
-	loader := collection.Loader{Row: key, Head: head, Stored: head, Rows: collection.StoredRows{From: rows}}
+	loader := collection.Loader{Row: key, Head: head, Stored: cell, Rows: collection.StoredRows{From: rows}}
 	if head.Size() > pageBytes {
 		head, err = loader.HeadWithPasts(version.Span{})
 		return head.Bytes(), err

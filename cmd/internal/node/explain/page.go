@@ -154,7 +154,7 @@ func pageOfCell(cell *version.Cell, q pageRequest, now int64) (_ page, ok bool) 
 		if view.Kind == version.SortedSet {
 			return pageOfMembers(view, membersFrom(view, q.Cursor.Index), q.Cursor), true
 		}
-		from, to := cell.AsSequence().ElementPositions()
+		from, to := view.Kind.ElementPositions()
 		return pageOfFields(view, fieldsBetween(cell, laterPosition(from, q.Cursor), to), q.Cursor), true
 	}
 	s, ok := cell.Winner(now)
@@ -190,14 +190,15 @@ func (e *Explainer) largePage(q pageRequest, now int64) (p page, err error) {
 	}
 	defer func() { err = errors.Join(err, snapshot.Err(), snapshot.Close()) }()
 	view, alive := snapshot.Head().View(now)
+	head, isHead := snapshot.Head().AsHead()
 	switch {
-	case !alive || !snapshot.Head().IsHead(): // it has been replaced meanwhile
+	case !alive || !isHead: // it has been replaced meanwhile
 		if p, ok := pageOfCell(snapshot.Head(), q, now); ok {
 			return p, nil
 		}
 		return page{Type: typeNone}, nil
 	case view.Kind != version.SortedSet:
-		return pageOfFields(view.WithSource(snapshot), storedFields(snapshot, q.Cursor), q.Cursor), nil
+		return pageOfFields(view.WithSource(snapshot), storedFields(snapshot, head, q.Cursor), q.Cursor), nil
 	case q.Cursor.Index >= view.Len():
 		return pageOfMembers(view, slices.Values([]zset.Member(nil)), q.Cursor), nil
 	}
@@ -205,10 +206,10 @@ func (e *Explainer) largePage(q pageRequest, now int64) (p page, err error) {
 }
 
 // storedFields yields the fields of a large collection from a cursor on.
-func storedFields(s *collection.Snapshot, c cursor) iter.Seq[*version.Field] {
-	from, to := s.Head().AsSequence().ElementPositions()
-	if s.Head().HasEnds() { // a queue has many deleted rows before its first element
-		from, to = s.Head().AsSequence().VisiblePositions()
+func storedFields(s *collection.Snapshot, head version.Head, c cursor) iter.Seq[*version.Field] {
+	from, to := head.Kind().ElementPositions()
+	if head.HasEnds() { // a queue has many deleted rows before its first element
+		from, to = head.VisiblePositions()
 	}
 	return func(yield func(*version.Field) bool) { s.Walk(laterPosition(from, c), to, false, yield) }
 }
