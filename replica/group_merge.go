@@ -16,11 +16,13 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 		g.loadFromBase(key, kc)
 	}
 	p, err := g.loadRow(key, kc.Key.Slot, extent(o != nil))
-	if err == nil && p.cell.NeedsValue(kc.Cell) {
-		err = g.loadValue(p)
-	}
 	if err != nil {
 		return nil, err
+	}
+	if outline, ok := p.cell.AsExcerpt(); ok && outline.NeedsValue(kc.Cell) {
+		if err := g.loadValue(p); err != nil {
+			return nil, err
+		}
 	}
 	if o != nil {
 		if kc.Cell.IsCollection() && len(p.cell.Bytes()) > g.r.Knobs.HintBytes {

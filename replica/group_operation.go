@@ -208,7 +208,10 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 // it after all.
 func (tx *CellTx) loadExcerpt() bool {
 	g, u := tx.g, tx.u
-	if _, p := g.findPending(u.row); p != nil || g.r.cache.Outline(u.row) == nil {
+	if _, p := g.findPending(u.row); p != nil {
+		return false
+	}
+	if _, ok := g.r.cache.Outline(u.row); !ok {
 		return false
 	}
 	cell, err := g.r.getExcerpt(u.Key, u.Projection.Bytes)

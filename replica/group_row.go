@@ -121,8 +121,7 @@ func rowBytes(row []byte, c *version.Cell) int {
 	if c == nil {
 		return 0
 	}
-	_, omitted := c.Extent() // of an outline
-	return len(row) + len(c.Bytes()) + omitted
+	return len(row) + len(c.Bytes()) + c.OmittedBytes()
 }
 
 // fieldBytes returns about how many bytes the rows of a head's fields take; 0 for any other cell.

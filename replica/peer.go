@@ -121,7 +121,7 @@ func (r forPeers) AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.A
 	case q.IsUpToDate(cell):
 		return wire.Answer{Status: wire.Same}, true, nil
 	case stripped:
-		return answerWith(cell.Stripped()), true, nil
+		return answerWith(cell.Summarize().Cell()), true, nil
 	case !isHead && q.ForCommand && q.Observed == nil && cell.Size() >= r.Knobs.PagedBytes:
 		return wire.Answer{Status: wire.Delta}, true, nil // a long string: the requester's reads share one fetch
 	case !isHead:
@@ -165,7 +165,8 @@ func (r forPeers) shallowFor(q *wire.Query, stripped, onlyCached bool) (cell *ve
 	case r.hasHints(q.Key.Slot):
 	case onlyCached:
 		var buf [128]byte
-		cell = r.cache.Outline(r.cache.Key(rowkey.AppendCell(buf[:0], q.Key.Slot, q.Key.DB, q.Key.Key)))
+		outline, _ := r.cache.Outline(r.cache.Key(rowkey.AppendCell(buf[:0], q.Key.Slot, q.Key.DB, q.Key.Key)))
+		cell = outline.Cell()
 	default:
 		var err error
 		if cell, err = r.GetShallow(q.Key); cell == nil {

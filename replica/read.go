@@ -57,8 +57,8 @@ func (r *Reader) GetShallow(k wire.Key) (*version.Cell, error) {
 	if ok {
 		return cell, nil
 	}
-	if outline := r.cache.Outline(key); outline != nil {
-		return outline, nil
+	if outline, ok := r.cache.Outline(key); ok {
+		return outline.Cell(), nil
 	}
 	return r.fetch(cache.Key{Row: rowkey.AppendCell(nil, k.Slot, k.DB, k.Key), Hash: key.Hash}, ticket, outlineOnly) // buf must not escape
 }
@@ -195,8 +195,8 @@ func (r *Reader) getExcerpt(k wire.Key, wanted version.ByteRange) (*version.Cell
 		return cell.Excerpt(wanted), nil
 	}
 	key := r.cache.Key(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key))
-	if excerpt := r.cache.Excerpt(key, wanted); excerpt != nil {
-		return excerpt, nil
+	if excerpt, ok := r.cache.Excerpt(key, wanted); ok {
+		return excerpt.Cell(), nil
 	}
 	cell, err := r.GetShallow(k)
 	if lacksBytes(cell, wanted) {
@@ -323,16 +323,16 @@ func extentOf(p *version.Projection) extent { return p.Bytes == nil }
 
 // isLong reports whether a cell is a string whose value gets a row of its own, or the outline of one.
 func (r *Reader) isLong(c *version.Cell) bool {
-	_, omitted := c.Extent()
-	return max(omitted, c.StringLen()) > r.collections.Knobs.ValueRowBytes
+	return max(c.OmittedBytes(), c.StringLen()) > r.collections.Knobs.ValueRowBytes
 }
 
 // lacksBytes reports whether a cell is an outline, and some bytes of its value are wanted.
 func lacksBytes(c *version.Cell, wanted version.ByteRange) bool {
-	if !c.IsExcerpt() {
+	outline, ok := c.AsExcerpt()
+	if !ok {
 		return false
 	}
-	_, length := c.Extent()
+	_, length := outline.Extent()
 	from, to := wanted(length)
 	return from < to
 }

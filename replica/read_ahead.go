@@ -148,8 +148,8 @@ func (r *Reader) fetchAhead(key cache.Key, ticket uint32, need extent) *version.
 	if r.filters.Absent(key) {
 		return nil
 	}
-	if outline := r.cache.Outline(key); outline != nil {
-		return outline
+	if outline, ok := r.cache.Outline(key); ok {
+		return outline.Cell()
 	}
 	row, err := r.readRow(key, need)
 	if err == nil {

@@ -103,7 +103,7 @@ func TestServeApplyAndRead(t *testing.T) {
 				}
 			default:
 				if stripped {
-					want = want.Stripped()
+					want = want.Summarize().Cell()
 				}
 				if got.Status != wire.Found || !bytes.Equal(got.Cell.Bytes(), want.Bytes()) {
 					t.Fatalf("ask %d: %v, want %v", i, got, want)

@@ -262,12 +262,12 @@ func (t *txnGroup) readsExcerpt(k *txnKey, u *Update) (ok bool, err error) {
 	if u.Projection.Bytes == nil {
 		return false, nil
 	}
-	outline := g.r.cache.Outline(k.row)
-	if _, p := g.findPending(k.row); p != nil || outline == nil {
+	outline, ok := g.r.cache.Outline(k.row)
+	if _, p := g.findPending(k.row); p != nil || !ok {
 		return false, nil
 	}
 	if k.pin == nil {
-		if err := t.pinKey(k, outline); err != nil {
+		if err := t.pinKey(k, outline.Cell()); err != nil {
 			return false, err
 		}
 	}

@@ -418,7 +418,7 @@ func (n *fakeNode) Sweep(_ context.Context, _ route.Quorum, dbs wire.DBs, in []r
 		var cells []wire.KeyedCell
 		for _, key := range keys {
 			cell, _ := n.Local(key)
-			cells = append(cells, wire.KeyedCell{Key: key, Cell: cell.Stripped()})
+			cells = append(cells, wire.KeyedCell{Key: key, Cell: cell.Summarize().Cell()})
 		}
 		if err := handle(cells); err != nil {
 			return err

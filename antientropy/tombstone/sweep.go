@@ -157,7 +157,7 @@ func (c *Collector) readHeads(ctx context.Context, r *ring.Ring, all []*sweep) e
 func (c *Collector) readHeadsAt(ctx context.Context, owner string, all []*sweep) (heads []*version.Cell, err error) {
 	if owner == c.opts.Self {
 		head, err := c.store.GetShallow(all[0].key)
-		return []*version.Cell{head.Stripped()}, err
+		return []*version.Cell{head.Summarize().Cell()}, err
 	}
 	body, _, err := peer.Ask(ctx, c.peers, owner, peer.KindRead, wire.AppendRead(nil, queriesOf(all), true), callLimit)
 	if err != nil {

@@ -85,7 +85,7 @@ func summaryOf(tx *Tx, c *Call) Reply {
 	return tx.summary()
 }
 
-func (tx *Tx) summary() Reply { return Array(Bulk(tx.cell.Stripped().Bytes())) }
+func (tx *Tx) summary() Reply { return Array(Bulk(tx.cell.Summarize().Bytes())) }
 
 // parseProbe checks the arguments of Probe: a key, its kind, and member names.
 func parseProbe(c *Call) error {

@@ -239,8 +239,8 @@ type Excerpt struct {
 func (tx *Tx) Excerpt() (e Excerpt, ok bool) {
 	e.Bytes, ok = tx.Get()
 	e.Length = int64(len(e.Bytes))
-	if ok && tx.cell.IsExcerpt() {
-		offset, length := tx.cell.Extent()
+	if excerpt, isExcerpt := tx.cell.AsExcerpt(); ok && isExcerpt {
+		offset, length := excerpt.Extent()
 		e.Offset, e.Length = int64(offset), int64(length)
 	}
 	return e, ok

@@ -154,6 +154,19 @@ func (sc *Scanner) scanSpan(ctx context.Context, w *walk, at Position) (wire.Sca
 	}
 }
 
+// mergeSummaries merges the owners' copies of a key, which were asked for without values.
+func mergeSummaries(copies []*version.Cell) *version.Cell {
+	var merged version.Summary
+	for _, c := range slices.Backward(copies) {
+		summary, ok := c.AsSummary()
+		if !ok {
+			summary = c.Summarize()
+		}
+		merged = summary.Merge(merged)
+	}
+	return merged.Cell()
+}
+
 // eachLive is eachRow for pages of live keys. An owner that omits a key either has its
 // tombstone or has not received it yet. A quorum read of such keys decides.
 func (sc *Scanner) eachLive(ctx context.Context, pages []wire.Page, w *walk) (next []byte) {
@@ -161,7 +174,7 @@ func (sc *Scanner) eachLive(ctx context.Context, pages []wire.Page, w *walk) (ne
 	var reads []quorum.Read
 	var unsure []int // of reads: the indexes in cells
 	next = eachRow(pages, func(key wire.Key, copies []*version.Cell) {
-		cell := version.MergeAll(copies)
+		cell := mergeSummaries(copies)
 		if len(copies) < len(pages) && cell.End() > w.live {
 			reads, unsure = append(reads, quorum.Read{Key: key, R: w.r, Projection: version.Projection{Head: true}}), append(unsure, len(cells))
 		}

@@ -154,7 +154,7 @@ func (s *sweeper) ownedPage(at Position, to uint16) (page sweepPage, err error) 
 	w := walk{r: s.r, dbs: s.dbs, to: to, askAll: true, wanted: func() int { return wire.MaxPage - len(page.cells) }}
 	w.found = func(key wire.Key, copies []*version.Cell) {
 		if slices.ContainsFunc(copies, s.wants) {
-			page.cells = append(page.cells, wire.KeyedCell{Key: key, Cell: version.MergeAll(copies)})
+			page.cells = append(page.cells, wire.KeyedCell{Key: key, Cell: mergeSummaries(copies)})
 		}
 	}
 	page.next, page.done, err = s.sc.walk(s.ctx, &w, at)

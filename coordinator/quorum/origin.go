@@ -75,7 +75,7 @@ func (r *recentCells) add(cell *version.Cell) {
 		return
 	}
 	if len(cell.Bytes()) > maxRecentBytes {
-		cell = cell.Stripped()
+		cell = cell.Summarize().Cell()
 	}
 	r[cell.Digest()%maxRecentCells].Store(cell)
 }

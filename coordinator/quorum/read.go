@@ -397,7 +397,7 @@ func (d *readDriver) readLocal(at int) {
 		if err != nil {
 			break
 		}
-		_, omitted := it.local.Extent()
+		omitted := it.local.OmittedBytes()
 		if size += len(it.local.Bytes()); it.mayDefer {
 			longest = max(longest, omitted) // a peer's further ones are deferred
 		} else {

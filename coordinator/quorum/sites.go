@@ -81,7 +81,7 @@ func (b *batch) dependencies() (all []Dependency) {
 	}
 	for n := len(b.live) - 1; n >= 0; n-- {
 		if u, key := &b.updates.Ops[n], b.live[n].key; wanted[key] && u.Next != nil {
-			wanted[key], all = false, append(all, Dependency{KeyedCell: wire.KeyedCell{Key: cloneKey(u.Key), Cell: u.Next.Stripped()}})
+			wanted[key], all = false, append(all, Dependency{KeyedCell: wire.KeyedCell{Key: cloneKey(u.Key), Cell: u.Next.Summarize().Cell()}})
 		}
 	}
 	return all

@@ -15,17 +15,17 @@ import (
 // The pages that one miss brings in take at most 1/maxPagedShare of the cache.
 const maxPagedShare = 4
 
-// Outline returns the cached outline of a long string, or nil.
-func (c *Cache) Outline(k Key) *version.Cell {
+// Outline returns the cached outline of a long string.
+func (c *Cache) Outline(k Key) (_ version.Excerpt, ok bool) {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if b := s.findAny(k); b != nil && b.has(excerpt) {
 		s.endProbation(b)
 		b.flags |= visited
-		return s.objects[b.at].Cell
+		return s.objects[b.at].Cell.AsExcerpt()
 	}
-	return nil
+	return version.Excerpt{}, false
 }
 
 // pageKey returns the key of a page. It cannot collide with a row, because a row encodes where
@@ -34,39 +34,39 @@ func (c *Cache) pageKey(k Key, page int) Key {
 	return c.Key(binary.BigEndian.AppendUint16(slices.Clip(k.Row), uint16(page)))
 }
 
-// Excerpt returns an excerpt of a long string with the wanted bytes, or nil if some are not
+// Excerpt returns an excerpt of a long string with the wanted bytes. ok is false if some are not
 // cached.
-func (c *Cache) Excerpt(k Key, wanted version.ByteRange) *version.Cell {
-	outline := c.Outline(k)
-	if outline == nil {
-		return nil
+func (c *Cache) Excerpt(k Key, wanted version.ByteRange) (_ version.Excerpt, ok bool) {
+	outline, ok := c.Outline(k)
+	if !ok {
+		return version.Excerpt{}, false
 	}
 	_, length := outline.Extent()
 	from, to := wanted(length)
 	if from >= to {
-		return outline
+		return outline, true
 	}
 	var pages [][]byte
 	first := from / version.PageBytes
 	for n := first; n*version.PageBytes < to; n++ {
-		page := c.Outline(c.pageKey(k, n))
-		if page == nil || page.Versions[0].Dot != outline.Versions[0].Dot {
-			return nil
+		page, ok := c.Outline(c.pageKey(k, n))
+		if !ok || page.Versions[0].Dot != outline.Versions[0].Dot {
+			return version.Excerpt{}, false
 		}
 		pages = append(pages, page.Versions[0].Value)
 	}
 	if len(pages) == 1 {
-		return outline.WithPages(first, pages[0])
+		return outline.WithPages(first, pages[0]), true
 	}
-	return outline.WithPages(first, slices.Concat(pages...))
+	return outline.WithPages(first, slices.Concat(pages...)), true
 }
 
 // FillPages caches pages of a cell that was read from the store, if its outline is cached.
 // Reading one page has cost as much as reading all, so it also caches the pages after the
 // wanted ones.
 func (c *Cache) FillPages(k Key, cell *version.Cell, wanted version.ByteRange) {
-	outline := c.Outline(k)
-	if outline == nil || outline.Digest() != cell.Digest() {
+	outline, ok := c.Outline(k)
+	if !ok || outline.Digest() != cell.Digest() {
 		return
 	}
 	value, budget := cell.Versions[0].Value, int(c.shards[0].limit)*len(c.shards)/maxPagedShare
@@ -78,7 +78,7 @@ func (c *Cache) FillPages(k Key, cell *version.Cell, wanted version.ByteRange) {
 	for i := range min(pages, budget/version.PageBytes) {
 		n := (from/version.PageBytes + i) % pages
 		page := value[n*version.PageBytes : min(len(value), (n+1)*version.PageBytes)]
-		key, content := c.pageKey(k, n), Content{Cell: outline.WithPages(n, slices.Clone(page))}
+		key, content := c.pageKey(k, n), Content{Cell: outline.WithPages(n, slices.Clone(page)).Cell()}
 		s := c.shard(key.Hash)
 		s.mu.Lock()
 		s.put(key, content, 0)

@@ -138,8 +138,8 @@ func (s *shard) put(k Key, now Content, asNew flags) {
 	}
 	class, cost := s.classify(k, now)
 	if cost > s.limit/maxEntryShare {
-		if outline := now.Cell.Outline(); outline != nil {
-			now.Cell, cost = outline, objectCost(k.Row, outline)
+		if outline, ok := now.Cell.Outline(); ok {
+			now.Cell, cost = outline.Cell(), objectCost(k.Row, outline.Cell())
 		}
 	}
 	fits := cost <= s.limit/maxEntryShare

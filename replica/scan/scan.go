@@ -168,7 +168,7 @@ func DecodeRow(row, value []byte, damaged error, stripped bool, live int64) (wir
 	}
 	kc := wire.KeyedCell{Key: wire.Key{Slot: slot, DB: db, Key: bytes.Clone(key)}, Cell: cell}
 	if stripped && (rowkey.IsCell(row) || !kc.Cell.HasCounterFields()) { // a hint's counter fields keep their contributions
-		kc.Cell = kc.Cell.Stripped()
+		kc.Cell = kc.Cell.Summarize().Cell()
 	}
 	return kc, nil
 }

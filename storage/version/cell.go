@@ -29,8 +29,8 @@ func (c *Cell) Bytes() []byte {
 }
 
 // Digest returns the hash that replicas compare, or 0 for nil. It covers dots, causal pasts,
-// times, flags, expiries and contributions. It does not cover values, so an outline or a
-// stripped cell has the same digest.
+// times, flags, expiries and contributions. It does not cover values, so an excerpt or a
+// summary has the same digest.
 func (c *Cell) Digest() uint64 {
 	if c == nil {
 		return 0
@@ -88,9 +88,6 @@ func (c *Cell) clock() vclock.DotSet {
 	}
 	return clockOf(c.Versions)
 }
-
-// IsExcerpt reports whether the cell is an excerpt.
-func (c *Cell) IsExcerpt() bool { return c != nil && len(c.Versions) == 1 && c.Versions[0].length > 0 }
 
 // IsCollection reports whether the cell has a [Collection].
 func (c *Cell) IsCollection() bool { return c != nil && c.Collection != nil }

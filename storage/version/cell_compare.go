@@ -13,7 +13,7 @@ import (
 // This file tells which writes a cell has, so that replicas can compare cells without merging them.
 
 // Includes reports whether the cell is known to have all writes, increments and renewals of another
-// one, or writes that have replaced them. Either may be a head, an excerpt, or stripped.
+// one, or writes that have replaced them. Both may have any form.
 func (c *Cell) Includes(other *Cell) bool {
 	switch {
 	case other == nil || c.Digest() == other.Digest():
@@ -54,7 +54,7 @@ func (c *Cell) HasUnobserved(observed vclock.DotSet) bool {
 	return c.hasContributions() || c.hasRenewedString() || c.hasDotsBeyond(observed)
 }
 
-// Covers reports whether the cell is known to have every write of another one, which may be stripped.
+// Covers reports whether the cell is known to have every write of another one.
 func (c *Cell) Covers(other *Cell) bool {
 	return c.Digest() == other.Digest() || !other.hasContributions() && c.HasRenewalsOf(other) && !other.hasDotsBeyond(c.observed())
 }

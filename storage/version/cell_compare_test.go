@@ -22,9 +22,9 @@ func TestIncludes(t *testing.T) {
 				replicas[i] = Merge(replicas[i], network[rapid.IntRange(0, len(network)-1).Draw(t, "message")]).State()
 			}
 			for _, c := range network {
-				state := replicas[i].Stripped()
+				state := replicas[i].Summarize().Cell()
 				merged := Merge(c, replicas[i]).State()
-				if !merged.Stripped().Includes(state) {
+				if !merged.Summarize().Cell().Includes(state) {
 					t.Fatalf("%v\ndoes not include\n%v", merged, replicas[i])
 				}
 				if c.Includes(state) && !maps.Equal(c.State().shown(), merged.shown()) {

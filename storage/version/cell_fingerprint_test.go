@@ -73,13 +73,13 @@ func TestFingerprint(t *testing.T) {
 		}
 		a, b := replicas[0], replicas[1]
 		want := Merge(a, b).Fingerprint()
-		for _, got := range []*Cell{Merge(a.Stripped(), b), Merge(a, b.Stripped()), Merge(a.Stripped(), b.Stripped())} {
+		for _, got := range []*Cell{Merge(a.Summarize().Cell(), b), Merge(a, b.Summarize().Cell()), Merge(a.Summarize().Cell(), b.Summarize().Cell())} {
 			if got.Fingerprint() != want {
 				t.Fatalf("%v\nand\n%v\nhave another mark without fields: %v", a, b, got)
 			}
 		}
 		if a.IsCollection() && a.CanSplit() {
-			if head, _ := a.Split(2); head.Fingerprint() != a.Fingerprint() || Merge(head.Cell(), b.Stripped()).Fingerprint() != want {
+			if head, _ := a.Split(2); head.Fingerprint() != a.Fingerprint() || Merge(head.Cell(), b.Summarize().Cell()).Fingerprint() != want {
 				t.Fatalf("%v\nhas another mark when it is cut", a)
 			}
 		}

@@ -13,8 +13,7 @@ func (c *Cell) Size() int {
 	if c != nil && c.Collection != nil && c.rowSet > 0 {
 		return len(c.enc) + c.bytes
 	}
-	_, length := c.Extent()
-	return len(c.Bytes()) + length
+	return len(c.Bytes()) + c.OmittedBytes()
 }
 
 // counterBytes is what the increments of a counter count as, however many actors made them.

@@ -81,7 +81,7 @@ func TestIncrementsExpireWithTheirBase(t *testing.T) {
 // nor merge.
 func TestDroppedValue(t *testing.T) {
 	c := must(t)((*Cell)(nil).Put(n1, Write{Value: []byte("v"), Expiry: 1000}))
-	dropped := c.Stripped()
+	dropped := c.Summarize().Cell()
 	if dropped.Digest() != c.Digest() {
 		t.Fatal("the digest covers the value")
 	}

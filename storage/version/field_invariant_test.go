@@ -345,10 +345,10 @@ func TestCollectionsMergeLaws(t *testing.T) {
 		}
 		equal("decoded", d, a)
 		equal("decoded, and merged", Merge(d, b), Merge(a, b))
-		if s := a.Stripped(); s.Digest() != a.Digest() || s.End() != a.End() {
+		if s := a.Summarize().Cell(); s.Digest() != a.Digest() || s.End() != a.End() {
 			t.Fatalf("%v is stripped to %v, which ends at %d, not %d", a, s, s.End(), a.End())
 		}
-		if s, err := DecodeCell(a.Stripped().Bytes()); err != nil || s.End() != a.End() {
+		if s, err := DecodeCell(a.Summarize().Bytes()); err != nil || s.End() != a.End() {
 			t.Fatal("a stripped cell cannot be decoded", err)
 		}
 	})

@@ -1,5 +1,7 @@
 package version
 
+import "slices"
+
 // A [Cell] has one of several forms, and a *Cell may have any of them. What works for only one form is a
 // method of that form's type, or takes it as an argument. Each such type wraps the *Cell and costs
 // nothing. Outside this package it comes only from a checked conversion, such as [Cell.AsHead], or from a
@@ -24,3 +26,36 @@ func (c *Cell) AsHead() (_ Head, ok bool) {
 
 // Cell returns the head as a cell of any form.
 func (h Head) Cell() *Cell { return h.cell }
+
+// Excerpt is the cell of a long string with only some pages of its value (excerpt.go). One without any
+// page is an outline.
+type Excerpt struct{ *cell }
+
+// IsExcerpt reports whether the cell is an [Excerpt].
+func (c *Cell) IsExcerpt() bool { return c != nil && len(c.Versions) == 1 && c.Versions[0].length > 0 }
+
+// AsExcerpt returns the cell as an excerpt. ok is false if it has another form.
+func (c *Cell) AsExcerpt() (_ Excerpt, ok bool) {
+	if !c.IsExcerpt() {
+		return Excerpt{}, false
+	}
+	return Excerpt{c}, true
+}
+
+// Cell returns the excerpt as a cell of any form.
+func (e Excerpt) Cell() *Cell { return e.cell }
+
+// Summary is a cell without its values and fields (summary.go).
+type Summary struct{ *cell }
+
+// AsSummary returns the cell as a summary. ok is false if it has values or fields: see [Cell.Summarize].
+func (c *Cell) AsSummary() (_ Summary, ok bool) {
+	hasValue := func(v Version) bool { return v.Value != nil || v.length > 0 }
+	if c != nil && (c.Collection != nil && c.rowSet != summaryRowSet || slices.ContainsFunc(c.Versions, hasValue)) {
+		return Summary{}, false
+	}
+	return Summary{c}, true
+}
+
+// Cell returns the summary as a cell of any form.
+func (s Summary) Cell() *Cell { return s.cell }

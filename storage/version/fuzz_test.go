@@ -21,7 +21,7 @@ func FuzzDecodeCell(f *testing.F) {
 	f.Add(delta.Bytes())
 	h, delta, _, _ = h.Edit(Mint{Actor: actorOf(0), Time: 4}, Edit{Kind: Hash, Changes: []FieldChange{{Name: []byte("n")}}})
 	f.Add(h.Bytes())
-	f.Add(delta.Stripped().Bytes())
+	f.Add(delta.Summarize().Bytes())
 	for i := range 6 {
 		h, delta, _, _ = h.Edit(Mint{Actor: vclock.Actor{ID: uint64(i % 2), Inc: uint32(i * i)}, Time: 5, Floor: 7}, Edit{Kind: Hash, Changes: changes[1:]})
 	}
@@ -30,14 +30,14 @@ func FuzzDecodeCell(f *testing.F) {
 	_, delta, _, _ = h.Put(Mint{Actor: actorOf(0), Time: 6}, Write{Tombstone: true})
 	f.Add(delta.Bytes())
 	f.Add(expiringHash().Bytes())
-	f.Add(expiringHash().Stripped().Bytes())
+	f.Add(expiringHash().Summarize().Bytes())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := DecodeCell(b)
 		if err != nil || c == nil {
 			return
 		}
 		if c.IsCollection() && c.rowSet > 0 {
-			Merge(c.Stripped(), h) // of a head that comes from elsewhere, nothing else is asked
+			Merge(c.Summarize().Cell(), h) // of a head that comes from elsewhere, nothing else is asked
 			return
 		}
 		again, err := DecodeCell(c.withContributions(c.Contributions).Bytes())
@@ -51,7 +51,7 @@ func FuzzDecodeCell(f *testing.F) {
 		c.Context()
 		c.Siblings(1)
 		c.WithoutDead(2).End()
-		c.Stripped().HasDead(1)
+		c.Summarize().Cell().HasDead(1)
 		if _, _, _, err := c.Edit(Mint{Actor: actorOf(2), Now: 50}, expiredRemoval(c, 50)); err != nil && !errors.Is(err, ErrOverflow) {
 			t.Fatal(err)
 		}

@@ -180,7 +180,7 @@ func (w *twiceWorld) checkLength(r *twice, now int64) {
 			w.fail("at %d there are %d of kind %v, %v, not %d of kind %v, %v", now, u.Len(), u.Kind, exists, v.Len(), v.Kind, ok)
 		}
 	}
-	for _, c := range []*Cell{h, h.Stripped(), r.whole.Stripped()} {
+	for _, c := range []*Cell{h, h.Summarize().Cell(), r.whole.Summarize().Cell()} {
 		if _, exists := c.View(now); ok != exists || c.End() > now != (r.whole.End() > now) {
 			w.fail("at %d it exists: %t, and ends at %d; want %t and %d", now, exists, c.End(), ok, r.whole.End())
 		}

@@ -104,8 +104,9 @@ func TestFreedValues(t *testing.T) {
 func TestRenewalOfOutline(t *testing.T) {
 	t.Parallel()
 	c, _, _, _ := (*Cell)(nil).Put(mintAt(0, 1), Write{Value: make([]byte, 2*PageBytes)})
-	next, delta, _, _ := c.Outline().Renew(mintAt(1, 2), 500, true)
-	if !bytes.Equal(next.Bytes(), Merge(c, delta).OutlineBytes()) || !IsOutline(next.Bytes()) || c.Outline().NeedsValue(delta) {
+	outline, _ := c.Outline()
+	next, delta, _, _ := outline.Renew(mintAt(1, 2), 500, true)
+	if !bytes.Equal(next.Bytes(), Merge(c, delta).OutlineBytes()) || !IsOutline(next.Bytes()) || outline.NeedsValue(delta) {
 		t.Errorf("the outline becomes %+v", next)
 	}
 }

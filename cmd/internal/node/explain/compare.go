@@ -38,11 +38,11 @@ type comparison struct {
 }
 
 func compareCopies(copies []nodeCopy) comparison {
-	c := comparison{copies: copies}
+	var merged version.Summary
 	for i := range copies {
-		c.merged = version.Merge(c.merged, copies[i].held)
+		merged = merged.Merge(copies[i].held.Summarize())
 	}
-	return c
+	return comparison{copies, merged.Cell()}
 }
 
 // stateOfCopy returns one of the copy constants.
@@ -51,7 +51,7 @@ func (c comparison) stateOfCopy(n *nodeCopy) string {
 		if n.own.IsCollection() && other.held.IsCollection() { // without fields, their merge has no true digest
 			return len(other.held.Observed().Without(n.own.Observed())) > 0
 		}
-		return version.Merge(n.own, other.held).Digest() != n.own.Digest()
+		return n.own.Summarize().Merge(other.held.Summarize()).Digest() != n.own.Digest()
 	}
 	switch {
 	case !n.answered:

@@ -47,13 +47,13 @@ func (e *Explainer) localHolding(q wire.Query, withPreviews bool) (holding, erro
 		return holding{}, err
 	}
 	h, copies := holding{Size: own.Size()}, []*version.Cell{own}
-	own = own.Stripped()
-	held := own
+	summary := own.Summarize()
+	held := summary
 	for _, hint := range e.replica.HintsOf(q.Key) {
 		h.HintsFor, copies = append(h.HintsFor, hint.Owner), append(copies, hint.Cell)
-		held = version.Merge(held, hint.Cell.Stripped())
+		held = held.Merge(hint.Cell.Summarize())
 	}
-	h.Own, h.Held, h.Hints = own.Bytes(), held.Stripped().Bytes(), len(h.HintsFor)
+	h.Own, h.Held, h.Hints = summary.Bytes(), held.Bytes(), len(h.HintsFor)
 	if withPreviews {
 		h.Previews = previewsOf(copies, e.now().UnixMilli())
 	}
@@ -78,8 +78,8 @@ func previewsOf(copies []*version.Cell, now int64) (previews []preview) {
 	for _, cell := range copies {
 		for _, s := range cell.Siblings(now) {
 			p := preview{s.Version.Dot, prefixOf(s.Value, previewBytes)}
-			if cell.IsExcerpt() {
-				_, p.Value.Length = cell.Extent()
+			if excerpt, ok := cell.AsExcerpt(); ok {
+				_, p.Value.Length = excerpt.Extent()
 			}
 			known := slices.ContainsFunc(previews, func(q preview) bool { return q.Dot == p.Dot })
 			if !known && s.Version.Kind() == version.String {

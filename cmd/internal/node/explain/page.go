@@ -168,9 +168,9 @@ func pageOfCell(cell *version.Cell, q pageRequest, now int64) (_ page, ok bool) 
 	if !ok || s.Version.Kind() != version.String {
 		return page{}, false
 	}
-	offset, length := cell.Extent()
-	if !cell.IsExcerpt() {
-		length = len(s.Value)
+	offset, length := 0, len(s.Value)
+	if excerpt, ok := cell.AsExcerpt(); ok {
+		offset, length = excerpt.Extent()
 	}
 	p := page{Type: version.String.String(), Length: length, From: min(q.Cursor.Index, length)}
 	if p.From < length {

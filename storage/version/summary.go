@@ -1,27 +1,28 @@
 package version
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
 )
 
-// A summary is a collection without its fields, for readers that only ask whether a key exists.
+// A [Summary] tells which writes a key has, whether it is alive, and of which kind it is. SCAN and the
+// comparisons of large cells need no more. Of a collection's fields it keeps the counts and the expiry.
 
-// Stripped returns the cell without its values' bytes, under the same digest:
-// enough to tell which keys are alive, and of which kind they are.
-func (c *Cell) Stripped() *Cell {
+// Summarize returns the summary of a cell of any form, under the same digest. Its encoding is a copy.
+func (c *Cell) Summarize() Summary {
 	if c == nil {
-		return nil
+		return Summary{}
 	}
 	vs := slices.Clone(c.Versions)
 	for i := range vs {
 		vs[i].Value, vs[i].page, vs[i].length = nil, 0, 0
 	}
 	if c.Collection != nil {
-		return c.strippedTo(vs)
+		return Summary{c.strippedTo(vs)}
 	}
-	return NewCell(vs, c.Contributions)
+	return Summary{NewCell(vs, c.Contributions)}
 }
 
 // strippedTo returns a summary of the collection with the given versions: it has no fields,
@@ -39,8 +40,17 @@ func (c *Cell) strippedTo(versions []Version) *Cell {
 	return s
 }
 
-// mergeSummaries is Merge where one cell is a summary. If each has writes that the other lacks,
-// the count of the fields that last longer wins, and then the higher count.
+// Merge returns a summary with the writes of both. If each collection has writes that the other lacks, the
+// counts of its fields are an estimate, and its digest is not that of the merged cells.
+func (s Summary) Merge(other Summary) Summary {
+	if s.cell == nil || other.cell == nil || s.Collection == nil && other.Collection == nil || bytes.Equal(s.enc, other.enc) {
+		return Summary{Merge(s.cell, other.cell)}
+	}
+	return Summary{mergeSummaries(s.cell, other.cell)}
+}
+
+// mergeSummaries merges two cells of which one is the summary of a collection. If each has writes that the
+// other lacks, the count of the fields that last longer wins, and then the higher count.
 func mergeSummaries(a, b *Cell) *Cell {
 	mine, theirs := a.observed(), b.observed()
 	if len(theirs.Without(mine)) > 0 && len(mine.Without(theirs)) == 0 {

@@ -2,9 +2,8 @@ package version
 
 import "bytes"
 
-// An excerpt is the cell of a long string with only some pages of its value, or none. It has
-// the versions and the digest of the whole cell. Like the head of a large collection it never stands
-// in for the cell on another replica, and takes part only in some merges ([Cell.NeedsValue]).
+// An [Excerpt] has the versions and the digest of its whole cell. Like the head of a large collection it
+// never stands in for the cell on another replica, and takes part only in some merges ([Excerpt.NeedsValue]).
 
 // PageBytes is the size of a page of an excerpt.
 const PageBytes = 16 << 10
@@ -15,15 +14,15 @@ type ByteRange func(length int) (from, to int)
 // NoBytes is the ByteRange of a command that needs at most the length of a string.
 func NoBytes(int) (from, to int) { return 0, 0 }
 
-// Outline returns the excerpt without any page. It shares no bytes with the cell, and is nil
+// Outline returns the excerpt without any page. It shares no bytes with the cell. ok is false
 // unless the cell is one whole string of more than a page, without siblings or increments.
-func (c *Cell) Outline() *Cell {
+func (c *Cell) Outline() (_ Excerpt, ok bool) {
 	if c.StringLen() <= PageBytes {
-		return nil
+		return Excerpt{}, false
 	}
 	v := c.Versions[0]
 	v.Value, v.length = nil, uint32(len(v.Value))
-	return &Cell{Versions: []Version{v}, enc: bytes.Clone(c.OutlineBytes()), digest: c.digest}
+	return Excerpt{&Cell{Versions: []Version{v}, enc: bytes.Clone(c.OutlineBytes()), digest: c.digest}}, true
 }
 
 // StringLen returns the length of the value if the cell is one whole string, without siblings or
@@ -39,48 +38,53 @@ func (c *Cell) StringLen() int {
 // Such an encoding is truncated, so [DecodeCell] refuses it.
 func (c *Cell) OutlineBytes() []byte { return c.enc[:len(c.enc)-c.StringLen()] }
 
-// NeedsValue reports whether the cell is an outline into which d cannot be merged: d neither replaces
-// the string, nor only changes its expiry.
-func (c *Cell) NeedsValue(d *Cell) bool {
-	if !c.IsExcerpt() || d == nil {
+// OmittedBytes returns how many bytes of a value the cell's encoding leaves out: all if it is an excerpt,
+// and otherwise 0.
+func (c *Cell) OmittedBytes() int {
+	if !c.IsExcerpt() {
+		return 0
+	}
+	return int(c.Versions[0].length)
+}
+
+// NeedsValue reports whether d cannot be merged into the outline: d neither replaces the string,
+// nor only changes its expiry.
+func (e Excerpt) NeedsValue(d *Cell) bool {
+	if d == nil {
 		return false
 	}
-	dot := c.Versions[0].Dot
+	dot := e.Versions[0].Dot
 	return !covered(dot, d.Versions) && !(d.IsBlank() && len(d.Versions) == 1 && d.Versions[0].Dot == dot)
 }
 
 // Excerpt returns an excerpt with the wanted bytes, which it shares with the cell. It returns the
 // cell itself if that has no outline, or if more than half of the value is wanted.
 func (c *Cell) Excerpt(wanted ByteRange) *Cell {
-	outline := c.Outline()
-	if outline == nil {
+	outline, ok := c.Outline()
+	if !ok {
 		return c
 	}
 	value := c.Versions[0].Value
 	switch from, to := wanted(len(value)); {
 	case from >= to:
-		return outline
+		return outline.cell
 	case to-from > len(value)/2:
 		return c
 	default:
 		first := from / PageBytes
-		return outline.WithPages(first, value[first*PageBytes:min(len(value), (to+PageBytes-1)/PageBytes*PageBytes)])
+		return outline.WithPages(first, value[first*PageBytes:min(len(value), (to+PageBytes-1)/PageBytes*PageBytes)]).cell
 	}
 }
 
 // WithPages returns an outline with the bytes pages, which begin at page number first.
-func (c *Cell) WithPages(first int, pages []byte) *Cell {
-	next := &singleCell{Cell: *c, one: [1]Version{c.Versions[0]}}
+func (e Excerpt) WithPages(first int, pages []byte) Excerpt {
+	next := &singleCell{Cell: *e.cell, one: [1]Version{e.Versions[0]}}
 	next.Versions = next.one[:]
 	next.one[0].page, next.one[0].Value = uint16(first), pages
-	return &next.Cell
+	return Excerpt{&next.Cell}
 }
 
-// Extent returns the offset of an excerpt's bytes in the whole value, and the whole value's
-// length. For other cells both are 0.
-func (c *Cell) Extent() (offset, length int) {
-	if !c.IsExcerpt() {
-		return 0, 0
-	}
-	return int(c.Versions[0].page) * PageBytes, int(c.Versions[0].length)
+// Extent returns the offset of the excerpt's bytes in the whole value, and the whole value's length.
+func (e Excerpt) Extent() (offset, length int) {
+	return int(e.Versions[0].page) * PageBytes, int(e.Versions[0].length)
 }
