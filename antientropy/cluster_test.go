@@ -338,7 +338,7 @@ func (m *minter) edit(t rapid.TB, cur *version.Cell, e version.Edit) *version.Ce
 		t.Fatal(err)
 	}
 	m.floor = dot.Counter
-	return delta
+	return delta.Cell()
 }
 
 func (m *minter) mint() version.Mint {

@@ -165,12 +165,16 @@ func (m *DamageRepairer) fetchMerged(ctx context.Context, p *ring.Preference, k 
 		}
 		others++
 		c, err := m.fetchFrom(ctx, owner, k)
+		theirs, ok := c.AsMergeable()
+		if !ok {
+			err = fmt.Errorf("%s: %w", owner, version.ErrNotMergeable)
+		}
 		if err != nil {
 			failed = errors.Join(failed, err)
 			continue
 		}
 		got++
-		cell = version.Merge(cell, c)
+		cell = cell.Apply(theirs)
 	}
 	need := min(others, sourcesNeeded(p, m.opts.W))
 	if cell == nil {

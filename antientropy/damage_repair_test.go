@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/storagetest"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/hlc"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
@@ -79,7 +80,7 @@ func TestMend(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		for _, k := range keys {
-			if !n.has(k, version.Merge(older, newer)) {
+			if !n.has(k, celltest.Merge(older, newer)) {
 				t.Fatalf("%q is not repaired", k.Key)
 			}
 		}

@@ -32,7 +32,8 @@ func TestLateRenewalsWriteNoValue(t *testing.T) {
 	cell, _, _, _ := (*version.Cell)(nil).Put(mint, version.Write{Value: []byte("v")})
 	mint.Time = hlc.TimestampAt(3000)
 	whole, bare, _, _ := cell.Renew(mint, 9000, true)
-	for cell, want := range map[*version.Cell]string{whole: "[[PEXPIREAT k 9000]]", bare: "[[PEXPIREAT k 9000]]", whole.FreeValues(): "[]"} {
+	freed, _ := whole.FreeValues()
+	for cell, want := range map[*version.Cell]string{whole: "[[PEXPIREAT k 9000]]", bare.Cell(): "[[PEXPIREAT k 9000]]", freed.Cell(): "[]"} {
 		if got := fmt.Sprintf("%s", replayCommands(wire.KeyedCell{Key: wire.Key{Key: []byte("k")}, Cell: cell}, 2000, 4000)); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // scatter spreads random versions of keys (successors, siblings and deletes) over random
@@ -40,7 +41,7 @@ func (o *testCluster) scatter(random *rand.Rand, keys int) map[string]*version.C
 				held = true
 			}
 			if held {
-				merged = version.Merge(merged, cell)
+				merged = celltest.Merge(merged, cell)
 			}
 		}
 		if merged != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // A large collection is pulled from a node that does not own it, even if that node refuses all reads of
@@ -25,7 +26,7 @@ func TestPullFromFormerOwner(t *testing.T) {
 				p := o.View().Ring.Lookup(k.Slot)
 				owner, former := o.node(p.Owners[0]), o.node(p.Fallbacks()[0])
 				here, there := pagedHash(t, 101, ownGeneration), pagedHash(t, 102, ownGeneration)
-				want := version.Merge(here, there)
+				want := celltest.Merge(here, there)
 				if want.CanSplit() == ownGeneration {
 					t.Fatal("the generations are not as the test needs them")
 				}
@@ -59,5 +60,5 @@ func pagedHash(t *testing.T, actor uint64, ownGeneration bool) *version.Cell {
 	}
 	first := w.edit(t, nil, version.Edit{Kind: version.Hash, Changes: fill.Changes[:1], Expires: ownGeneration, Expiry: time.Now().UnixMilli() + 1})
 	time.Sleep(time.Second)
-	return version.Merge(first, w.edit(t, first, fill))
+	return celltest.Merge(first, w.edit(t, first, fill))
 }

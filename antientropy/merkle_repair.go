@@ -156,7 +156,11 @@ func (p *repairPlan) add(k wire.Key, local *version.Cell, remote wire.Answer) (e
 			return err
 		}
 	}
-	merged := version.Merge(local, remote.Cell)
+	theirs, ok := remote.Cell.AsMergeable()
+	if !ok {
+		return version.ErrNotMergeable
+	}
+	merged := local.Apply(theirs)
 	if merged.Digest() != local.Digest() {
 		p.toLocal = append(p.toLocal, wire.KeyedCell{Key: k, Cell: merged})
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // handOver runs the Rebalancers of all running nodes until the ring no longer changes.
@@ -71,7 +72,7 @@ func TestHandoverGetsWhatWasAcknowledged(t *testing.T) {
 			owners := o.View().Ring.Lookup(kc.Key.Slot).Owners
 			held := 0
 			for _, name := range owners {
-				if got, err := o.node(name).Get(kc.Key); err == nil && version.Merge(got, kc.Cell) == got {
+				if got, err := o.node(name).Get(kc.Key); err == nil && celltest.Merge(got, kc.Cell) == got {
 					held++
 				}
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 func TestSources(t *testing.T) {
@@ -123,7 +124,7 @@ func TestRebalancerPullsEverything(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if o.View().Ring.Lookup(kc.Key.Slot).Role(n4.name) == ring.Owner && version.Merge(got, kc.Cell) != got {
+			if o.View().Ring.Lookup(kc.Key.Slot).Role(n4.name) == ring.Owner && celltest.Merge(got, kc.Cell) != got {
 				t.Errorf("n4 owns %s, and lacks what one of its owners had", kc.Key.Key)
 			}
 		}

@@ -23,6 +23,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // pauseLease is that of a node with the default options.
@@ -46,7 +47,7 @@ func (r *rig) countersIn(s *snapshot.Snapshot) map[string]int {
 		err := r.nodes[name].Snapshots.Read(context.Background(), s.ID, func(ctx context.Context, l *snapshot.Local) error {
 			cells, err := cellsIn(ctx, l.Rows)
 			for _, kc := range cells {
-				merged[string(kc.Key.Key)] = version.Merge(merged[string(kc.Key.Key)], kc.Cell)
+				merged[string(kc.Key.Key)] = celltest.Merge(merged[string(kc.Key.Key)], kc.Cell)
 			}
 			return err
 		})

@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/storagetest"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
@@ -144,7 +145,7 @@ func TestRepairedRowsMintNewDots(t *testing.T) {
 		for i := range rapid.IntRange(1, 4).Draw(t, "writes") {
 			c := write(fmt.Sprint("before ", i))
 			if rapid.Bool().Draw(t, "sent") {
-				elsewhere = version.Merge(elsewhere, c)
+				elsewhere = celltest.Merge(elsewhere, c)
 			}
 		}
 		g = damaged(t, fs, g, rowOf(k))
@@ -162,7 +163,7 @@ func TestRepairedRowsMintNewDots(t *testing.T) {
 			t.Fatal(err)
 		}
 		after := write("after")
-		if merged := version.Merge(elsewhere, after); merged.Digest() != after.Digest() {
+		if merged := celltest.Merge(elsewhere, after); merged.Digest() != after.Digest() {
 			t.Fatal("what came back was not seen by the write after it")
 		}
 		g.checkTree()

@@ -87,15 +87,19 @@ func (g *group) admitCell(b *ApplyBatch, n int) error {
 		return err
 	}
 	here := p.cell
+	cell, ok := kc.Cell.AsMergeable()
+	if !ok {
+		return version.ErrNotMergeable
+	}
 	if head, ok := here.AsHead(); ok {
-		if here, err = g.loadForMerge(key, kc.Key.Slot, head, kc.Cell); err != nil {
+		if here, err = g.loadForMerge(key, kc.Key.Slot, head, cell); err != nil {
 			return err
 		}
 	}
 	if !here.GrowsWith(kc.Cell) {
 		return nil
 	}
-	switch merged := version.Merge(here, kc.Cell); {
+	switch merged := here.Apply(cell); {
 	case merged == here, !merged.IsHead() && !here.GrowsWith(merged): // its values are replaced here
 		return nil
 	case here.IsCollection() && merged.DataBytes() < here.DataBytes(): // it removes more than it adds
@@ -116,7 +120,10 @@ func (g *group) withoutExpiredValue(c *version.Cell) *version.Cell {
 	if g.diskFull == nil || !HasExpiredValue(c, g.now-ClockMargin.Milliseconds()) || !g.r.MayFreeValues() {
 		return c
 	}
-	return version.Merge(c, c.FreeValues())
+	if delta, ok := c.FreeValues(); ok {
+		return c.Apply(delta)
+	}
+	return c
 }
 
 // admitStep returns the reason to refuse a step of a pull, which changes a head to next, or nil. A pull may

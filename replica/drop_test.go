@@ -6,6 +6,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // A node increments a stray, hands it to the owners, drops it, and increments the key again
@@ -27,7 +28,7 @@ func TestCountAfterDrop(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			owner = version.Merge(owner, ops[0].Delta)
+			owner = celltest.Merge(owner, ops[0].Delta.Cell())
 			if by == 10 {
 				if n, err := g.drop("", wire.KeyedCell{Key: k, Cell: g.get(k)}); n != 1 || err != nil {
 					t.Fatal(n, err)

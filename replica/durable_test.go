@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // ledger holds what was acknowledged: for each key the cell that the disk has
@@ -29,7 +30,7 @@ type ledger struct {
 func (l *ledger) note(k int, c *version.Cell) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.cells[k] = version.Merge(l.cells[k], c)
+	l.cells[k] = celltest.Merge(l.cells[k], c)
 }
 
 func (l *ledger) snapshot() map[int]*version.Cell {
@@ -222,7 +223,7 @@ func TestDiskFull(t *testing.T) {
 			t.Errorf("a full disk answers %v", err)
 		}
 		for i := range ops {
-			if u := &ops[i]; !errors.Is(u.Err, storage.ErrDiskFull) || u.Next != nil || u.Delta != nil {
+			if u := &ops[i]; !errors.Is(u.Err, storage.ErrDiskFull) || u.Next != nil || u.Delta.Cell() != nil {
 				t.Errorf("a refused operation has an outcome: %+v", u)
 			}
 		}

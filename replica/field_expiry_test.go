@@ -189,8 +189,8 @@ func sendHash(t *rapid.T, from, to *rig, k wire.Key, ops []Update) {
 		}
 	case 2, 3:
 		for i := 0; i < len(ops) && err == nil; i++ {
-			if ops[i].Delta != nil {
-				err = to.apply(wire.KeyedCell{Key: k, Cell: ops[i].Delta})
+			if ops[i].Delta.Cell() != nil {
+				err = to.apply(wire.KeyedCell{Key: k, Cell: ops[i].Delta.Cell()})
 			}
 		}
 	}

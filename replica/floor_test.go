@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
@@ -127,7 +128,7 @@ func (h *history) step() {
 	case 4, 5:
 		f.put(h.t, "5")
 	default: // read, sometimes write, hand over: two others in turn make the cell forget this actor
-		f.cell = version.Merge(f.cell, h.g.get(key))
+		f.cell = celltest.Merge(f.cell, h.g.get(key))
 		if rapid.Bool().Draw(h.t, "write") {
 			f.put(h.t, "6")
 		}
@@ -156,7 +157,7 @@ func (h *history) write(k int, u Update) {
 		applied()
 		if u := &b.Ops[0]; u.Err == nil && spread < 2 {
 			f := h.others[spread][k]
-			f.cell = version.Merge(f.cell, u.Delta)
+			f.cell = celltest.Merge(f.cell, u.Delta.Cell())
 		}
 	}
 	h.g.Update(b)

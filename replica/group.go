@@ -155,11 +155,21 @@ func (g *group) loadRow(key cache.Key, slot uint16, need extent) (*pending, erro
 // loadValue gives a pending outline its value. The outline may have a later expiry than the stored one.
 func (g *group) loadValue(p *pending) error {
 	stored, err := g.readRow(p.key, withValue)
-	if err == nil {
-		p.cell = version.Merge(stored.Cell, p.cell)
-		g.cost.loaded += heldCost(p.cell)
+	if err != nil {
+		return err
 	}
-	return err
+	return g.addValue(p, stored.Cell)
+}
+
+// addValue is loadValue for a caller that has read the stored cell.
+func (g *group) addValue(p *pending, stored *version.Cell) error {
+	whole, ok := stored.AsMergeable()
+	if !ok {
+		return version.ErrNotMergeable
+	}
+	p.cell = p.cell.Apply(whole)
+	g.cost.loaded += heldCost(p.cell)
+	return nil
 }
 
 // readRow returns the content of a row that is neither pending nor cached.

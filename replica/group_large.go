@@ -49,7 +49,7 @@ func (g *group) loadWhole(key cache.Key, slot uint16, head version.Head) (*versi
 }
 
 // loadForMerge returns a pending head with the fields that a merge with c needs.
-func (g *group) loadForMerge(key cache.Key, slot uint16, head version.Head, c *version.Cell) (*version.Cell, error) {
+func (g *group) loadForMerge(key cache.Key, slot uint16, head version.Head, c version.Mergeable) (*version.Cell, error) {
 	fields, all := head.FieldsToMerge(c)
 	if all {
 		return g.loadWhole(key, slot, head)
@@ -82,7 +82,7 @@ func (g *group) rebuild(key cache.Key, slot uint16, other *version.Cell) error {
 	if other == nil {
 		return g.writeCollection(key, slot, nil, head.Join(intact))
 	}
-	return g.writeCollection(key, slot, nil, version.Merge(other, head.With(intact).FieldDelta(nil)))
+	return g.writeCollection(key, slot, nil, other.Apply(head.With(intact).FieldDelta(nil)))
 }
 
 // writeCollection makes next the pending cell of a key that is or was a collection, and splits it if

@@ -12,6 +12,10 @@ import (
 // merge merges a cell into the replica's own or, if o is not nil, into the hint for o. It
 // returns the result.
 func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged *version.Cell, err error) {
+	cell, ok := kc.Cell.AsMergeable()
+	if !ok {
+		return nil, version.ErrNotMergeable
+	}
 	if o == nil && kc.Base != nil {
 		g.loadFromBase(key, kc)
 	}
@@ -19,7 +23,7 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 	if err != nil {
 		return nil, err
 	}
-	if outline, ok := p.cell.AsExcerpt(); ok && outline.NeedsValue(kc.Cell) {
+	if outline, ok := p.cell.AsExcerpt(); ok && outline.NeedsValue(cell) {
 		if err := g.loadValue(p); err != nil {
 			return nil, err
 		}
@@ -31,7 +35,7 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 		p.owner = o
 		g.r.pins.Touch(pin.KeyOf(kc.Key.DB, kc.Key.Key), g.uptime)
 	}
-	mine, cell := p.cell, kc.Cell
+	mine := p.cell
 	head, isHead := mine.AsHead()
 	if isHead {
 		if mine, err = g.loadForMerge(key, kc.Key.Slot, head, cell); err != nil {
@@ -41,7 +45,7 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 			cell = g.r.puller.filterLate(key.Row, mine, cell)
 		}
 	}
-	merged = version.Merge(mine, cell)
+	merged = mine.Apply(cell)
 	if o == nil {
 		merged = g.withoutExpiredValue(merged).State()
 	}
@@ -57,8 +61,8 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 
 // mergeOwnWrite merges a delta that this node has minted for u's key, and raises the row's
 // high-water mark to cover it.
-func (g *group) mergeOwnWrite(u *Update, delta *version.Cell) error {
-	if _, err := g.merge(nil, u.row, &wire.KeyedCell{Key: u.Key, Cell: delta}); err != nil {
+func (g *group) mergeOwnWrite(u *Update, delta version.Mergeable) error {
+	if _, err := g.merge(nil, u.row, &wire.KeyedCell{Key: u.Key, Cell: delta.Cell()}); err != nil {
 		return err
 	}
 	p, err := g.loadRow(u.row, u.Key.Slot, outlineOnly)

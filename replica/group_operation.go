@@ -81,7 +81,7 @@ func (tx *CellTx) Change(c Change) error {
 		tx.cell = p.cell
 	}
 	next, err := g.mint(p, tx.cell, u, c)
-	if err != nil || u.Delta == nil {
+	if err != nil || u.Delta.Cell() == nil {
 		return err
 	}
 	if err := g.countWrite(p, u, next); err != nil {
@@ -93,7 +93,7 @@ func (tx *CellTx) Change(c Change) error {
 		g.write(p, next)
 		return nil
 	}
-	if err := g.writeMerged(u.row, u.Key.Slot, tx.cell, u.Delta, next); err != nil {
+	if err := g.writeMerged(u.row, u.Key.Slot, tx.cell, u.Delta.Cell(), next); err != nil {
 		return err
 	}
 	if next.IsHead() {
@@ -189,8 +189,8 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 	case Incr:
 		next, u.Delta, u.Number, err = cell.Increment(m, change.By)
 		u.Dot = vclock.Dot{Actor: g.actor, Counter: incrementsOf(next, g.actor)}
-		if otherSites > 0 && err == nil && next.Collection == nil {
-			u.Delta = next // in another site it may overtake the SET that it builds on, and no read there would find that
+		if whole, ok := next.AsMergeable(); ok && otherSites > 0 && err == nil && next.Collection == nil {
+			u.Delta = whole // in another site it may overtake the SET that it builds on, and no read there would find that
 		}
 	case Renew:
 		next, u.Delta, u.Dot, err = cell.Renew(m, change.Expiry, cell.IsExcerpt() || r.isLong(cell) && !u.WithValue)

@@ -41,7 +41,7 @@ func (g *group) confirmActor() error {
 
 // raiseMark has a row's mark cover the dots of this actor in a delta, and reports whether that changes it.
 // Not every delta has a new dot, and a row without a mark must not get one below the floor.
-func (g *group) raiseMark(p *pending, delta *version.Cell) bool {
+func (g *group) raiseMark(p *pending, delta version.Mergeable) bool {
 	covered, high := g.coveredByMark(p), delta.Highest(g.actor)
 	if high > covered {
 		p.highWater = storage.HighWater{Incarnation: g.actor.Inc, Counter: high}

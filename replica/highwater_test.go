@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
@@ -252,14 +253,14 @@ func (o *ownership) write() {
 	b.Applied = func() { // before the disk has it for certain
 		applied()
 		if spread < len(o.others) {
-			o.others[spread].cell = version.Merge(o.others[spread].cell, b.Ops[0].Delta)
+			o.others[spread].cell = celltest.Merge(o.others[spread].cell, b.Ops[0].Delta.Cell())
 		}
 	}
 	o.g.Update(b)
 	if err := errors.Join(wait(), b.Ops[0].Err); err != nil {
 		o.t.Fatal(err)
 	}
-	o.wrote(b.Ops[0].Delta, had)
+	o.wrote(b.Ops[0].Delta.Cell(), had)
 }
 
 func (o *ownership) take(f *foreign) {
@@ -279,7 +280,7 @@ func (o *ownership) leave() {
 		return
 	}
 	for _, f := range o.others {
-		f.cell = version.Merge(f.cell, c)
+		f.cell = celltest.Merge(f.cell, c)
 	}
 	if n, err := o.g.drop("", wire.KeyedCell{Key: keyOf(1), Cell: c}); n != 1 || err != nil {
 		o.t.Fatal(n, err)
@@ -310,7 +311,7 @@ func (o *ownership) step() {
 	case 5:
 		o.take(f)
 	case 6:
-		f.cell = version.Merge(f.cell, o.g.get(keyOf(1)))
+		f.cell = celltest.Merge(f.cell, o.g.get(keyOf(1)))
 	case 7, 8:
 		c := o.g.get(keyOf(1))
 		x := c.Context()

@@ -21,6 +21,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
@@ -89,7 +90,7 @@ func (m hintModel) check(t *rapid.T, g *rig) {
 		want, pending := m[""][k], 0
 		for _, owner := range []string{"a", "b\x00"} {
 			if hint := m[owner][k]; hint != nil {
-				want = version.Merge(want, hint)
+				want = celltest.Merge(want, hint)
 				pending++
 			}
 		}
@@ -148,7 +149,7 @@ func TestHintsMerge(t *testing.T) {
 				for range rapid.IntRange(1, 3).Draw(t, "cells") {
 					k := rapid.IntRange(0, modelKeys-1).Draw(t, "key")
 					c := randomCell(t)
-					merged := version.Merge(m[owner][k], c)
+					merged := celltest.Merge(m[owner][k], c)
 					if merged == nil {
 						continue // each replaces the other, which cannot happen in one history
 					}
@@ -263,7 +264,7 @@ func TestDropWhileChanging(t *testing.T) {
 				}
 				cells := g.every(t, owner)
 				for _, kc := range cells {
-					delivered[string(kc.Key.Key)] = version.Merge(delivered[string(kc.Key.Key)], kc.Cell)
+					delivered[string(kc.Key.Key)] = celltest.Merge(delivered[string(kc.Key.Key)], kc.Cell)
 				}
 				for before := acks.Load(); round%2 == 0 && acks.Load() < before+3; {
 					runtime.Gosched() // until some of it has changed
@@ -276,7 +277,7 @@ func TestDropWhileChanging(t *testing.T) {
 			}
 			for k, want := range acked.cells {
 				key := keyOf(k)
-				if got := version.Merge(delivered[string(key.Key)], g.held(t, key)); !covers(got, want) {
+				if got := celltest.Merge(delivered[string(key.Key)], g.held(t, key)); !covers(got, want) {
 					t.Errorf("something of key %d is neither delivered nor kept", k)
 				}
 				if c := g.held(t, key); c != nil {

@@ -70,7 +70,7 @@ func (g *group) reportChanges(works []work) (announced <-chan struct{}) {
 	var n wire.ChangeBatch
 	own := map[*pending]bool{}
 	for u := range updates(works) {
-		if u.Delta != nil {
+		if u.Delta.Cell() != nil {
 			_, p := g.findPending(u.row)
 			own[p] = true
 		}

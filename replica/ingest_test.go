@@ -22,6 +22,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
@@ -113,7 +114,7 @@ func TestIngestMerges(t *testing.T) {
 					f.cell = nil // this write has not seen the cell
 				}
 				f.put(t, fmt.Sprint("live", n))
-				want[i] = version.Merge(want[i], f.cell)
+				want[i] = celltest.Merge(want[i], f.cell)
 				if err := g.apply(wire.KeyedCell{Key: o.keys[i], Cell: f.cell}); err != nil {
 					t.Error(err)
 				}

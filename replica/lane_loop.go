@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file is a lane's goroutine. It takes work off the queue, runs it as a group, and commits that.
@@ -117,7 +118,7 @@ func (l *lane) runUpdates(w *work) error {
 	for n := range w.ops {
 		u := &w.update.Ops[w.at(n)]
 		if deferring = deferring || u.MayDefer && left < 0; deferring {
-			u.Next, u.Delta, u.Err = nil, nil, ErrDeferred
+			u.Next, u.Delta, u.Err = nil, version.Mergeable{}, ErrDeferred
 			continue
 		}
 		if n == 0 || u.Key.Slot != w.update.Ops[w.at(n-1)].Key.Slot {
@@ -134,7 +135,7 @@ func (l *lane) runUpdates(w *work) error {
 			}
 		}
 		left -= max(g.tx.cell.Footprint(), u.Next.Footprint()) - u.Bytes
-		if t := w.update.Unconfirmed; t != nil && u.Delta != nil {
+		if t := w.update.Unconfirmed; t != nil && u.Delta.Cell() != nil {
 			l.r.Unconfirmed.Add(t, u.Key.Slot)
 		}
 	}

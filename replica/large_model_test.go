@@ -129,7 +129,7 @@ func TestLargeHashes(t *testing.T) {
 			m.check(t, g, k, log)
 			if rapid.IntRange(0, 3).Draw(t, "lost") > 0 {
 				for i := range ops {
-					if err := other.apply(wire.KeyedCell{Key: k, Cell: ops[i].Delta}); err != nil {
+					if err := other.apply(wire.KeyedCell{Key: k, Cell: ops[i].Delta.Cell()}); err != nil {
 						t.Fatal(log, err)
 					}
 				}

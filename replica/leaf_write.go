@@ -3,7 +3,6 @@ package replica
 import (
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file lets a replica apply a write without reading the row. The coordinator sends the write's
@@ -27,8 +26,13 @@ func (r *Reader) storesBase(key cache.Key, kc *wire.KeyedCell) bool {
 	if base == nil || base.Leaf == 0 || base.Leaf != r.rowLeaf(kc.Key.Slot, key.Row) {
 		return false
 	}
+	outline, ok := base.Cell.AsExcerpt()
+	if !ok {
+		return true
+	}
 	// An outline lacks its value, so nothing of it may outlast the merge.
-	return !base.Cell.IsExcerpt() || kc.Cell.Collection == nil && version.Merge(base.Cell, kc.Cell) == kc.Cell
+	write, ok := kc.Cell.AsMergeable()
+	return ok && write.Collection == nil && outline.Merge(write) == kc.Cell
 }
 
 // loadFromBase does what load does, if the base of a replicated write tells what its row holds.

@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
@@ -77,7 +78,7 @@ func TestBaseSavesTheRead(t *testing.T) {
 			if step.lost {
 				continue
 			}
-			if reads := other.readsToReplicate(wire.KeyedCell{Key: k, Cell: ops[0].Delta, Base: ops[0].Base}); i > 0 && (reads > 0) != step.read {
+			if reads := other.readsToReplicate(wire.KeyedCell{Key: k, Cell: ops[0].Delta.Cell(), Base: ops[0].Base}); i > 0 && (reads > 0) != step.read {
 				t.Errorf("write %d: %d reads", i, reads)
 			}
 			if !bytes.Equal(other.get(k).Bytes(), coordinator.get(k).Bytes()) || !other.Summary(k.Slot).Equal(coordinator.Summary(k.Slot)) {
@@ -106,7 +107,7 @@ func TestUnreadRowsKeepDotsUnique(t *testing.T) {
 			if g.replicate(kc); g.store.Metrics().RowsRead == reads && o.CacheBytes < 0 && want.Highest(last.Actor) < last.Counter {
 				forgotten = true
 			}
-			want = version.Merge(want, kc.Cell)
+			want = celltest.Merge(want, kc.Cell)
 		}
 		for step := range rapid.IntRange(1, 40).Draw(t, "steps") {
 			value := fmt.Sprintf("%0*d", rapid.SampledFrom([]int{1, 100}).Draw(t, "length"), step)
@@ -118,11 +119,11 @@ func TestUnreadRowsKeepDotsUnique(t *testing.T) {
 				if err != nil || ops[0].Dot.Counter <= last.Counter {
 					t.Fatalf("minted %v after %v: %v", ops[0].Dot, last, err)
 				}
-				last, want = ops[0].Dot, version.Merge(want, ops[0].Delta)
+				last, want = ops[0].Dot, celltest.Merge(want, ops[0].Delta.Cell())
 			case do < 9:
 				f := rapid.SampledFrom(others).Draw(t, "writer")
 				if do < 8 {
-					f.cell = version.Merge(f.cell, want)
+					f.cell = celltest.Merge(f.cell, want)
 				}
 				kc, m := wire.KeyedCell{Key: k, Base: baseAt(k, f.cell)}, f.mint()
 				m.Floor = uint64(step)
@@ -131,7 +132,7 @@ func TestUnreadRowsKeepDotsUnique(t *testing.T) {
 				if err != nil || rapid.IntRange(0, 3).Draw(t, "kind") > 0 {
 					next, delta, _, _ = f.cell.Put(m, version.Write{Value: []byte(value)})
 				}
-				if f.cell, kc.Cell = next, delta; do == 7 {
+				if f.cell, kc.Cell = next, delta.Cell(); do == 7 {
 					late = append(late, kc)
 				} else {
 					deliver(kc)

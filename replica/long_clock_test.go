@@ -64,7 +64,7 @@ func TestClocksAfterManyStops(t *testing.T) {
 			var sent []wire.KeyedCell
 			for _, op := range ops {
 				if string(op.Key.Key) != string(passing.Key) {
-					sent = append(sent, wire.KeyedCell{Key: op.Key, Cell: op.Delta})
+					sent = append(sent, wire.KeyedCell{Key: op.Key, Cell: op.Delta.Cell()})
 				}
 			}
 			for j := range nodes {

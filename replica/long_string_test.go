@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // renewalOf changes the expiry of a string, if there is one.
@@ -87,8 +88,8 @@ func TestLongStrings(t *testing.T) {
 				ops, err = g.update(ops...)
 			}
 			for _, u := range ops {
-				if err = errors.Join(err, u.Err); u.Delta != nil {
-					want, deltas = version.Merge(want, u.Delta), append(deltas, u.Delta)
+				if err = errors.Join(err, u.Err); u.Delta.Cell() != nil {
+					want, deltas = celltest.Merge(want, u.Delta.Cell()), append(deltas, u.Delta.Cell())
 				}
 			}
 			page, errScan := g.Scan(t.Context(), wire.ScanRequest{First: k.Slot, Last: k.Slot})

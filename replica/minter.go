@@ -46,7 +46,7 @@ func (m *Minter) mark(c *version.Cell) vclock.Dot {
 
 // install makes a delta that m has minted the prepared write of u. The caller has checked that the delta was made of
 // this replica's cell. Later operations of the transaction do not see it.
-func (g *group) install(u *Update, m Minter, delta *version.Cell) error {
+func (g *group) install(u *Update, m Minter, delta version.Mergeable) error {
 	if !g.actorConfirmed {
 		if err := g.confirmActor(); err != nil {
 			return err

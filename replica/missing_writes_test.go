@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // Two replicas that exchange only the missing deltas end up as if they had exchanged whole
@@ -29,7 +30,7 @@ func TestRecentWrites(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := both[1].apply(wire.KeyedCell{Key: k, Cell: first[0].Delta}); err != nil {
+		if err := both[1].apply(wire.KeyedCell{Key: k, Cell: first[0].Delta.Cell()}); err != nil {
 			t.Fatal(err)
 		}
 		for range rapid.IntRange(1, 30).Draw(t, "writes") {
@@ -45,14 +46,14 @@ func TestRecentWrites(t *testing.T) {
 				t.Fatal(err)
 			}
 			if rapid.Bool().Draw(t, "arrives") {
-				if err := both[1-at].apply(wire.KeyedCell{Key: k, Cell: done[0].Delta}); err != nil {
+				if err := both[1-at].apply(wire.KeyedCell{Key: k, Cell: done[0].Delta.Cell()}); err != nil {
 					t.Fatal(err)
 				}
 			}
 			if rapid.IntRange(0, 3).Draw(t, "exchange") > 0 {
 				continue
 			}
-			want := version.Merge(both[0].get(k), both[1].get(k))
+			want := celltest.Merge(both[0].get(k), both[1].get(k))
 			for i, r := range both {
 				head, err := r.Head(k)
 				if err != nil {
@@ -75,7 +76,7 @@ func TestRecentWrites(t *testing.T) {
 				if mine := both[1-i].get(k); now.Digest() != mine.Digest() {
 					t.Fatal("it is not what the replica has")
 				}
-				if got := version.Merge(r.get(k), writes); got.Digest() != want.Digest() {
+				if got := celltest.Merge(r.get(k), writes); got.Digest() != want.Digest() {
 					t.Fatalf("the writes lead to\n%+v, the whole to\n%+v", got.Collection, want.Collection)
 				}
 				if writes != nil {

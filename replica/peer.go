@@ -145,7 +145,7 @@ func (r forPeers) AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.A
 		if head, isHead = cell.AsHead(); err != nil || !isHead {
 			return answerWith(cell), true, err
 		}
-		return wire.Answer{Status: wire.Delta, Cell: head.FieldDelta(fields), Observed: cell.Observed()}, true, nil
+		return wire.Answer{Status: wire.Delta, Cell: head.FieldDelta(fields).Cell(), Observed: cell.Observed()}, true, nil
 	}
 	cell, err = r.collections.Whole(q.Key)
 	return answerWith(cell), true, err

@@ -197,7 +197,7 @@ func (t *pull) run(g *group, _ int) error {
 // begin merges the peer's versions and expiry of the key, and splits the local cell if it is
 // not split yet.
 func (t *pull) begin(g *group) error {
-	if _, err := g.merge(nil, t.row, &wire.KeyedCell{Key: t.key, Cell: t.theirs.KeyDelta()}); err != nil {
+	if _, err := g.merge(nil, t.row, &wire.KeyedCell{Key: t.key, Cell: t.theirs.KeyDelta().Cell()}); err != nil {
 		return err
 	}
 	p, err := g.load(t.row, t.key.Slot)

@@ -34,7 +34,7 @@ func (p *puller) isPulling(row []byte) bool {
 
 // filterLate returns c without the field versions that the running pull has found replaced.
 // If mine is a head, it has the fields loaded that c names.
-func (p *puller) filterLate(row []byte, mine, c *version.Cell) *version.Cell {
+func (p *puller) filterLate(row []byte, mine *version.Cell, c version.Mergeable) version.Mergeable {
 	t := p.current.Load()
 	head, _ := mine.AsHead()
 	if t == nil || !bytes.Equal(t.row.Row, row) || t.last == nil || !head.HasRowSet(t.rowSet) {

@@ -70,11 +70,11 @@ func TestPullCollection(t *testing.T) {
 				}
 			}
 			ops, err := at.update(u)
-			if err == nil && ops[0].Delta != nil {
+			if err == nil && ops[0].Delta.Cell() != nil {
 				if at == theirs {
-					late = append(late, ops[0].Delta)
+					late = append(late, ops[0].Delta.Cell())
 				} else {
-					err = shadow.apply(wire.KeyedCell{Key: k, Cell: ops[0].Delta})
+					err = shadow.apply(wire.KeyedCell{Key: k, Cell: ops[0].Delta.Cell()})
 				}
 			}
 			if err != nil {
@@ -95,9 +95,9 @@ func TestPullCollection(t *testing.T) {
 				t.Fatal(err)
 			}
 			if rapid.IntRange(0, 2).Draw(t, "arrives") > 0 {
-				arrive(first[0].Delta)
+				arrive(first[0].Delta.Cell())
 			} else {
-				late = append(late, first[0].Delta)
+				late = append(late, first[0].Delta.Cell())
 			}
 		}
 		for range rapid.IntRange(0, 12).Draw(t, "before") {
@@ -121,7 +121,7 @@ func TestPullCollection(t *testing.T) {
 		switch {
 		case err == nil:
 			done++
-			if whole := version.Merge(got, began); whole.Digest() != got.Digest() {
+			if whole := celltest.Merge(got, began); whole.Digest() != got.Digest() {
 				t.Fatalf("it is not all there: there is\n%+v, and should be\n%+v", got.Collection, whole.Collection)
 			}
 		case errors.Is(err, ErrNotLarge) || errors.Is(err, ErrReplaced) || errors.Is(err, errStopped):
@@ -129,10 +129,10 @@ func TestPullCollection(t *testing.T) {
 		default:
 			t.Fatal(err)
 		}
-		if whole := version.Merge(got, alone); whole.Digest() != got.Digest() {
+		if whole := celltest.Merge(got, alone); whole.Digest() != got.Digest() {
 			t.Fatalf("%v: writes are lost: there is\n%+v, and should be\n%+v", err, got.Collection, whole.Collection)
 		}
-		if both, want := version.Merge(got, other), version.Merge(alone, other); both.Digest() != want.Digest() {
+		if both, want := celltest.Merge(got, other), celltest.Merge(alone, other); both.Digest() != want.Digest() {
 			t.Fatalf("%v: with the other one it is\n%+v, and should be\n%+v", err, both.Collection, want.Collection)
 		}
 		checkRows(t, mine, k)
@@ -206,7 +206,7 @@ func TestRemoveWhatAPageBrought(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			late = ops[0].Delta
+			late = ops[0].Delta.Cell()
 		}
 	}))
 	if err != nil {
@@ -227,7 +227,7 @@ func TestRemoveWhatAPageBrought(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(theirs.apply(wire.KeyedCell{Key: k, Cell: ops[0].Delta}), mine.apply(wire.KeyedCell{Key: k, Cell: late})); err != nil {
+	if err := errors.Join(theirs.apply(wire.KeyedCell{Key: k, Cell: ops[0].Delta.Cell()}), mine.apply(wire.KeyedCell{Key: k, Cell: late})); err != nil {
 		t.Fatal(err)
 	}
 	if a, b := value(mine, names[at]), value(theirs, names[at]); a+b != "" {
@@ -255,7 +255,7 @@ func TestLateWriteDuringPull(t *testing.T) {
 		if pages++; pages != 10 {
 			return
 		}
-		if err := mine.apply(wire.KeyedCell{Key: k, Cell: ops[1].Delta}); err != nil {
+		if err := mine.apply(wire.KeyedCell{Key: k, Cell: ops[1].Delta.Cell()}); err != nil {
 			t.Fatal(err)
 		}
 	}))

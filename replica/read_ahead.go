@@ -187,10 +187,11 @@ const maxBlindPrefetch = 64
 
 // fieldsToPrefetch returns the fields that a merge of c into head is likely to read one by one.
 func fieldsToPrefetch(head version.Head, c *version.Cell) []version.Field {
-	if len(c.Fields) < maxBlindPrefetch {
+	d, ok := c.AsMergeable()
+	if !ok || len(c.Fields) < maxBlindPrefetch {
 		return c.Fields
 	}
-	fields, all := head.FieldsToMerge(c)
+	fields, all := head.FieldsToMerge(d)
 	if all {
 		return nil // one walk reads them all
 	}

@@ -72,7 +72,7 @@ func (r *Reader) headWithHints(k wire.Key) (*version.Cell, error) {
 			if hint != nil && cell.IsHead() {
 				cell, err = r.collections.Whole(k)
 			}
-			cell = version.Merge(cell, hint)
+			cell = withHint(cell, hint)
 		}
 	}
 	if err != nil {
@@ -90,8 +90,17 @@ func (r *Reader) cachedWithHints(k wire.Key) (cell *version.Cell, ok bool) {
 			if hint, ok = r.getCached(o, k); hint != nil && cell.IsHead() {
 				return nil, false
 			}
-			cell = version.Merge(cell, hint)
+			cell = withHint(cell, hint)
 		}
 	}
 	return cell, ok
+}
+
+// withHint merges a hint, which may be nil, into a whole cell. A hint that cannot be merged counts as
+// absent, like a damaged one.
+func withHint(cell, hint *version.Cell) *version.Cell {
+	if m, ok := hint.AsMergeable(); ok {
+		return cell.Apply(m)
+	}
+	return cell
 }

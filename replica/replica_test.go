@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
@@ -143,7 +144,7 @@ func TestOutcomes(t *testing.T) {
 				last[k] = u.Next
 			}
 			for _, i := range rapid.Permutation(append(indexes(len(ops)), indexes(len(ops))...)).Draw(t, "order") {
-				remote[keys[i]] = version.Merge(remote[keys[i]], ops[i].Delta)
+				remote[keys[i]] = celltest.Merge(remote[keys[i]], ops[i].Delta.Cell())
 			}
 			for k, next := range last {
 				if !bytes.Equal(g.get(keyOf(k)).Bytes(), next.Bytes()) {
@@ -196,7 +197,7 @@ func TestNeighbours(t *testing.T) {
 			t.Errorf("operation %d: %v, want %v", i, u.Err, want[i])
 		}
 		wrote := want[i] == nil && i != 7
-		if (u.Delta != nil) != wrote || u.Dot.IsZero() == wrote || want[i] != nil && u.Next != nil {
+		if (u.Delta.Cell() != nil) != wrote || u.Dot.IsZero() == wrote || want[i] != nil && u.Next != nil {
 			t.Errorf("operation %d: delta %v, dot %v, next %v", i, u.Delta, u.Dot, u.Next)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/hlc"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
@@ -160,7 +161,7 @@ func incr(k wire.Key, by int64) Update {
 
 // covers reports whether a holds everything that b does.
 func covers(a, b *version.Cell) bool {
-	return version.Merge(a, b).Digest() == a.Digest()
+	return celltest.Merge(a, b).Digest() == a.Digest()
 }
 
 // foreign is the replica of one cell at another node.

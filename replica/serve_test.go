@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // answers stands in for a peer's request: it collects how it is answered.
@@ -79,7 +80,7 @@ func TestServeApplyAndRead(t *testing.T) {
 				t.Fatal(r.err)
 			}
 			for _, kc := range cells {
-				model[string(kc.Key.Key)] = version.Merge(model[string(kc.Key.Key)], kc.Cell)
+				model[string(kc.Key.Key)] = celltest.Merge(model[string(kc.Key.Key)], kc.Cell)
 			}
 		}
 		asks := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) wire.Query {

@@ -33,15 +33,15 @@ func TestSpilledPasts(t *testing.T) {
 				} else {
 					change.Add, change.By = do == 1, 1
 				}
-				kc := wire.KeyedCell{Key: k}
-				writer.cell, kc.Cell, _, _ = writer.cell.Edit(writer.mint(), version.Edit{Kind: version.Hash, Changes: []version.FieldChange{change}, Upgraded: true})
-				deltas = append(deltas, kc)
+				var delta version.Mergeable
+				writer.cell, delta, _, _ = writer.cell.Edit(writer.mint(), version.Edit{Kind: version.Hash, Changes: []version.FieldChange{change}, Upgraded: true})
+				deltas = append(deltas, wire.KeyedCell{Key: k, Cell: delta.Cell()})
 			}
 			var want, was *version.Cell
 			for range 15 {
 				var batch []wire.KeyedCell
 				for _, i := range rapid.SliceOfN(rapid.IntRange(0, len(deltas)-1), 1, 4).Draw(t, "arrivals") {
-					batch, want = append(batch, deltas[i]), version.Merge(want, deltas[i].Cell).State()
+					batch, want = append(batch, deltas[i]), celltest.Merge(want, deltas[i].Cell).State()
 				}
 				if err := g.apply(batch...); err != nil || g.get(k).Digest() != want.Digest() {
 					t.Fatalf("%v: the hash has %d fields, and should have %d", err, g.get(k).NumFields(), want.NumFields())

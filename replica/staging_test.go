@@ -24,7 +24,7 @@ func (f *foreign) edit(t *testing.T, u Update) wire.KeyedCell {
 		t.Fatal(err)
 	}
 	f.cell = next
-	return wire.KeyedCell{Key: u.Key, Cell: delta}
+	return wire.KeyedCell{Key: u.Key, Cell: delta.Cell()}
 }
 
 // leftovers returns the number of field rows in a key's slot, and of staging markers.

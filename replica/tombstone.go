@@ -126,12 +126,13 @@ func (g *group) trimHints() {
 	}
 	for i := range len(g.pending) { // the loop adds hints
 		p := g.pending[i]
-		if p.owner != nil || !p.isKey() || p.cell == nil || p.cell.IsHead() || p.cell.IsExcerpt() || p.cell.End() > g.now {
+		whole, isWhole := p.cell.AsMergeable()
+		if p.owner != nil || !p.isKey() || p.cell == nil || !isWhole || p.cell.End() > g.now {
 			continue
 		}
 		for _, o := range owners {
 			if o.Has(p.slot) {
-				g.trimHint(o, p.key.Row, p.cell)
+				g.trimHint(o, p.key.Row, whole)
 			}
 		}
 	}
@@ -139,7 +140,7 @@ func (g *group) trimHints() {
 
 // trimHint merges the dead cell of a row into its hint for o, if there is one. A hint that cannot be
 // read is left to hinted handoff.
-func (g *group) trimHint(o *hint.Owner, row []byte, dead *version.Cell) {
+func (g *group) trimHint(o *hint.Owner, row []byte, dead version.Mergeable) {
 	slot, db, key, err := rowkey.ParseCell(row)
 	if err != nil {
 		return
@@ -151,7 +152,7 @@ func (g *group) trimHint(o *hint.Owner, row []byte, dead *version.Cell) {
 	if p.owner = o; p.cell == nil {
 		return
 	}
-	if merged := version.Merge(p.cell, dead); merged != p.cell {
+	if merged := p.cell.Apply(dead); merged != p.cell {
 		g.write(p, merged)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
@@ -287,7 +288,7 @@ func TestDroppedCellsNeverRepeat(t *testing.T) {
 					t.Fatal(err)
 				}
 				sums[i] += changeOf(u).By
-				others[i] = version.Merge(others[i], ops[0].Delta)
+				others[i] = celltest.Merge(others[i], ops[0].Delta.Cell())
 				name := fmt.Sprint(i, ops[0].Dot)
 				if minted[name] {
 					t.Fatalf("count %v of key %d again", ops[0].Dot, i)

@@ -47,7 +47,7 @@ type txnLane struct {
 type preparedWrite struct {
 	key    wire.Key
 	row    cache.Key
-	delta  *version.Cell
+	delta  version.Mergeable
 	by     uint64
 	events []wire.Event
 }
@@ -69,11 +69,11 @@ type txnGroup struct {
 // txnKey is a key that a transaction has read or written.
 type txnKey struct {
 	row       cache.Key
-	firstRead hlc.Timestamp    // when the transaction first saw the key
-	now       int64            // firstRead in Unix ms: the key's frozen clock, so it cannot expire between two commands
-	deltas    []*preparedWrite // the writes of earlier steps, if the stored cell is a head (see loadKey)
-	step      []*version.Cell  // the writes of the current step
-	pin       *pinnedKey       // not nil: a large collection (see needsPin), or a long string of which only excerpts were read at first
+	firstRead hlc.Timestamp       // when the transaction first saw the key
+	now       int64               // firstRead in Unix ms: the key's frozen clock, so it cannot expire between two commands
+	deltas    []*preparedWrite    // the writes of earlier steps, if the stored cell is a head (see loadKey)
+	step      []version.Mergeable // the writes of the current step
+	pin       *pinnedKey          // not nil: a large collection (see needsPin), or a long string of which only excerpts were read at first
 }
 
 // For repeatable reads, a transaction keeps each key that it reads in its group. For a long
@@ -97,7 +97,7 @@ func (t *Txn) Writes() (cells []wire.KeyedCell) {
 		some := &t.lanes[i]
 		for cells = slices.Grow(cells, len(some.prepared)-some.reported); some.reported < len(some.prepared); some.reported++ {
 			u := some.prepared[some.reported]
-			cells = append(cells, wire.KeyedCell{Key: u.key, Cell: u.delta})
+			cells = append(cells, wire.KeyedCell{Key: u.key, Cell: u.delta.Cell()})
 		}
 	}
 	return cells

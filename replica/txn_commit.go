@@ -26,8 +26,8 @@ func (t *Txn) Commit(applied func(), durable func(error)) {
 	b.left.Store(int32(w.ops))
 	var bulk []wire.KeyedCell
 	for _, write := range b.writes {
-		if t.r.needsStaging(write.delta) {
-			bulk = append(bulk, wire.KeyedCell{Key: write.key, Cell: write.delta})
+		if t.r.needsStaging(write.delta.Cell()) {
+			bulk = append(bulk, wire.KeyedCell{Key: write.key, Cell: write.delta.Cell()})
 		}
 	}
 	if bulk == nil {

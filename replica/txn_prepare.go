@@ -139,8 +139,7 @@ func (t *txnGroup) loadKey(k *txnKey, slot uint16) (*pending, error) {
 	if p != nil && p.cell.IsExcerpt() { // an earlier step has changed the expiry of a pinned string
 		first, err := collection.ReadCell(k.pin.snapshot, k.row.Row)
 		if err == nil {
-			p.cell = version.Merge(first, p.cell)
-			g.cost.loaded += heldCost(p.cell)
+			err = g.addValue(p, first)
 		}
 		return p, err
 	}
@@ -212,7 +211,7 @@ func (t *txnLane) recordWrites(w *work) {
 	var written []*Update // the first of each key
 	var events []wire.Event
 	for n := range w.ops {
-		if u := &w.update.Ops[w.at(n)]; u.Err == nil && u.Delta != nil {
+		if u := &w.update.Ops[w.at(n)]; u.Err == nil && u.Delta.Cell() != nil {
 			k := t.keys[string(u.row.Row)]
 			if k.step = append(k.step, u.Delta); len(k.step) == 1 {
 				written = append(written, u)
@@ -239,7 +238,7 @@ func (t *txnLane) recordWrites(w *work) {
 
 // mergeSmall merges each run of small deltas. It leaves a large collection alone: a merge would
 // copy all of it.
-func mergeSmall(deltas []*version.Cell) []*version.Cell {
+func mergeSmall(deltas []version.Mergeable) []version.Mergeable {
 	merged := deltas[:0]
 	for len(deltas) > 0 {
 		n := slices.IndexFunc(deltas, isBulkCollection)
@@ -252,7 +251,9 @@ func mergeSmall(deltas []*version.Cell) []*version.Cell {
 	return merged
 }
 
-func isBulkCollection(c *version.Cell) bool { return c.IsCollection() && len(c.Bytes()) >= BulkBytes }
+func isBulkCollection(c version.Mergeable) bool {
+	return c.IsCollection() && len(c.Bytes()) >= BulkBytes
+}
 
 // readsExcerpt reports whether an operation can run without loading its key, because the cache
 // has the outline of the very string that the transaction must see. That holds until the lane

@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
@@ -36,7 +37,7 @@ func (g *rig) commit(txn *Txn, k wire.Key) *version.Cell {
 	g.t.Helper()
 	other := g.get(k)
 	for _, kc := range txn.Writes() {
-		other = version.Merge(other, kc.Cell).State()
+		other = celltest.Merge(other, kc.Cell).State()
 	}
 	if err := commitAndWait(txn); err != nil {
 		g.t.Fatal(err)
@@ -139,7 +140,7 @@ func TestTxnPinsLongList(t *testing.T) {
 			if rapid.IntRange(0, 5).Draw(t, "write") == 5 {
 				next, delta, _, err = other.cell.Put(other.mint(), version.Write{Tombstone: true})
 			}
-			if other.cell = next; err != nil || g.apply(wire.KeyedCell{Key: k, Cell: delta}) != nil {
+			if other.cell = next; err != nil || g.apply(wire.KeyedCell{Key: k, Cell: delta.Cell()}) != nil {
 				t.Fatal("the concurrent write has failed", err)
 			}
 		}
@@ -159,7 +160,7 @@ func TestTxnPinsWhatItReadsWhole(t *testing.T) {
 	}
 	g.step(txn, Update{Key: k, Operation: &asked{}})
 	_, delta, _, err := g.get(k).Edit(other.mint(), *changeOf(setScore(k, n, 1)).Edit)
-	if err != nil || g.apply(wire.KeyedCell{Key: k, Cell: delta}) != nil {
+	if err != nil || g.apply(wire.KeyedCell{Key: k, Cell: delta.Cell()}) != nil {
 		t.Fatal("the concurrent write has failed", err)
 	}
 	g.step(txn, del(k))
@@ -194,7 +195,7 @@ func TestTxnReadsOwnSortedSetWrites(t *testing.T) {
 			g.step(txn, ops...)
 			if stored && rapid.Bool().Draw(t, "concurrent write") {
 				next, delta, _, err := other.cell.Edit(other.mint(), *changeOf(setScore(k, n+round, round)).Edit)
-				if other.cell = next; err != nil || g.apply(wire.KeyedCell{Key: k, Cell: delta}) != nil {
+				if other.cell = next; err != nil || g.apply(wire.KeyedCell{Key: k, Cell: delta.Cell()}) != nil {
 					t.Fatal("the concurrent write has failed", err)
 				}
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // commitAndWait commits a transaction and waits.
@@ -76,7 +77,7 @@ func TestTxnIsSerializable(t *testing.T) {
 							t.Error(err)
 						}
 						count(k)
-						note(true, fmt.Sprint(k, ":", token), wire.KeyedCell{Key: ops[0].Key, Cell: ops[0].Delta}, wire.KeyedCell{Key: ops[1].Key, Cell: ops[1].Delta})
+						note(true, fmt.Sprint(k, ":", token), wire.KeyedCell{Key: ops[0].Key, Cell: ops[0].Delta.Cell()}, wire.KeyedCell{Key: ops[1].Key, Cell: ops[1].Delta.Cell()})
 						continue
 					}
 					one.Lock()
@@ -125,7 +126,7 @@ func TestTxnIsSerializable(t *testing.T) {
 		for k := range 2 * keys {
 			var all *version.Cell
 			for _, c := range made[string(keyOf(k).Key)] {
-				all = version.Merge(all, c)
+				all = celltest.Merge(all, c)
 			}
 			if now := g.get(keyOf(k)); now.Digest() != all.Digest() {
 				t.Fatalf("key %d is %v, but %v was written", k, now, all)

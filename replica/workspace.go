@@ -53,11 +53,11 @@ type WorkKey struct {
 	firstRead hlc.Timestamp
 	now       int64 // its frozen clock, so that it cannot expire between two commands
 	thaws     int   // of the workspace, when now was read
-	deltas    []*version.Cell
+	deltas    []version.Mergeable
 }
 
 // Writes returns the net change of the key: as a rule one delta, or none.
-func (k *WorkKey) Writes() []*version.Cell {
+func (k *WorkKey) Writes() []version.Mergeable {
 	k.deltas = mergeSmall(k.deltas)
 	return k.deltas
 }
@@ -149,7 +149,7 @@ func (w *Workspace) Run(m Minter, ops []Update) (err error) {
 		return err
 	}
 	for i, k := range w.step { // only now: an operation may also change the cells of those before it
-		if u := &ops[i]; u.Err == nil && u.Delta != nil {
+		if u := &ops[i]; u.Err == nil && u.Delta.Cell() != nil {
 			w.addDelta(k, u)
 			w.Events = append(w.Events, u.Events...)
 		}
@@ -263,7 +263,7 @@ func (w *Workspace) addDelta(k *WorkKey, u *Update) {
 		w.unsorted = append(w.unsorted, k.Key)
 	}
 	delta, before := u.Delta, sizeOf(k.deltas)
-	if whole := u.Next; before > 0 && !whole.IsHead() && !whole.IsExcerpt() && len(whole.Bytes()) <= 2*(before+len(delta.Bytes())) {
+	if whole, ok := u.Next.AsMergeable(); ok && before > 0 && len(whole.Bytes()) <= 2*(before+len(delta.Bytes())) {
 		delta, k.deltas = whole, k.deltas[:0] // it has all writes, and saves their merge
 	}
 	for len(k.deltas) > 0 {
@@ -277,7 +277,7 @@ func (w *Workspace) addDelta(k *WorkKey, u *Update) {
 	w.written += sizeOf(k.deltas) - before
 }
 
-func sizeOf(cells []*version.Cell) (bytes int) {
+func sizeOf(cells []version.Mergeable) (bytes int) {
 	for _, c := range cells {
 		bytes += len(c.Bytes())
 	}

@@ -249,8 +249,8 @@ func (w *scoreWorld) work(g *rig) (made []*version.Cell) {
 		} else if ok && a.said != last {
 			w.Fatalf("%s\n%.2000s\nbut the whole set says\n%.2000s", strings.Join(w.log, "\n"), last, a.said)
 		}
-		if ops[i].Delta != nil {
-			made = append(made, ops[i].Delta)
+		if ops[i].Delta.Cell() != nil {
+			made = append(made, ops[i].Delta.Cell())
 		}
 	}
 	return made

@@ -54,7 +54,7 @@ func (freeValues) Run(tx *replica.CellTx) error {
 	if !replica.HasExpiredValue(tx.Cell(), tx.Now()-replica.ClockMargin.Milliseconds()) {
 		return nil
 	}
-	if delta := tx.Cell().FreeValues(); delta != nil {
+	if delta, ok := tx.Cell().FreeValues(); ok {
 		return tx.Change(replica.Change{Kind: replica.Merge, Cell: delta})
 	}
 	return nil

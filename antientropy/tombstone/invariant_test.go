@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // This file runs random schedules on the model, and checks the invariant: no resurrection.
@@ -71,7 +71,7 @@ func (w *model) runScenario() {
 	for _, from := range w.owners() {
 		for _, to := range w.owners() {
 			if rapid.IntRange(0, 9).Draw(w.t, "arrives") > 0 {
-				to.own = version.Merge(to.own, from.own)
+				to.own = celltest.Merge(to.own, from.own)
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/hlc"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
@@ -118,9 +119,9 @@ func (w *model) write(n *modelNode, tombstone bool, hinted func(owner *modelNode
 		if o == n {
 			continue
 		}
-		w.ops = append(w.ops, &op{from: n, to: o, cell: delta, born: w.now})
+		w.ops = append(w.ops, &op{from: n, to: o, cell: delta.Cell(), born: w.now})
 		if hinted(o) {
-			hint := &op{from: n, to: w.nodes[3], hint: o.name, cell: delta, born: w.now}
+			hint := &op{from: n, to: w.nodes[3], hint: o.name, cell: delta.Cell(), born: w.now}
 			w.ops = append(w.ops, hint)
 			w.send(hint)
 		}
@@ -216,10 +217,10 @@ func dead(c *version.Cell, now time.Duration) bool { return len(c.Siblings(now.M
 func (w *model) store(o *op) {
 	n := o.to
 	if o.hint != "" {
-		n.hints[o.hint] = version.Merge(n.hints[o.hint], o.cell)
+		n.hints[o.hint] = celltest.Merge(n.hints[o.hint], o.cell)
 		n.touched = w.now
 	} else {
-		n.own = version.Merge(n.own, o.cell)
+		n.own = celltest.Merge(n.own, o.cell)
 	}
 	d := o.drop
 	if d == nil || !d.at.up || d.at.started > o.born {
@@ -300,19 +301,19 @@ func (w *model) collect() {
 // allVersions merges all that any node holds or may yet receive.
 func (w *model) allVersions() (c *version.Cell) {
 	for _, n := range w.nodes {
-		c = version.Merge(c, n.own)
+		c = celltest.Merge(c, n.own)
 		for _, h := range n.hints {
-			c = version.Merge(c, h)
+			c = celltest.Merge(c, h)
 		}
 	}
 	for _, o := range w.ops {
 		if w.now-o.born <= wire.OpLifetime {
-			c = version.Merge(c, o.cell)
+			c = celltest.Merge(c, o.cell)
 		}
 	}
 	for _, l := range w.mail {
 		if l.cell != nil && w.now-l.sent <= wire.MaxMessageAge {
-			c = version.Merge(c, l.cell)
+			c = celltest.Merge(c, l.cell)
 		}
 	}
 	return c

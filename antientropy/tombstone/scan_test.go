@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/hlc"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
@@ -94,15 +95,15 @@ func TestExpiryOf(t *testing.T) {
 	}
 	expires := func(at int64) version.Write { return version.Write{Value: []byte("v"), Expiry: at} }
 	one := write(expires(5000))
-	two := version.Merge(one, write(expires(7000)))
+	two := celltest.Merge(one, write(expires(7000)))
 	for name, c := range map[string]struct {
 		cell *version.Cell
 		want int64
 	}{
 		"one expiry":         {one, 5000},
 		"the later of two":   {two, 7000},
-		"beside a tombstone": {version.Merge(one, write(version.Write{Tombstone: true})), 5000},
-		"beside what stays":  {version.Merge(one, write(version.Write{Value: []byte("v")})), 0},
+		"beside a tombstone": {celltest.Merge(one, write(version.Write{Tombstone: true})), 5000},
+		"beside what stays":  {celltest.Merge(one, write(version.Write{Value: []byte("v")})), 0},
 		"tombstones alone":   {write(version.Write{Tombstone: true}), 0},
 		"nothing":            {nil, 0},
 	} {

@@ -59,7 +59,7 @@ func evict(tx *Tx, c *Call) Reply {
 	if kind := tx.cell.Kind(); live && kind != version.String && c.ReadsStrictly {
 		change.Kind, change.Edit = replica.Edit, &version.Edit{Kind: kind, Expires: true, Expiry: version.LongAgo} // it causes no expired event
 	} else if kind == version.String && tx.cell.End() != version.Forever && c.Env.MayStore(peer.VersionRenewals) {
-		if delta := tx.cell.FreeValues(); delta != nil { // a tombstone would win against a concurrent PERSIST
+		if delta, ok := tx.cell.FreeValues(); ok { // a tombstone would win against a concurrent PERSIST
 			change = replica.Change{Kind: replica.Merge, Cell: delta}
 		}
 	}

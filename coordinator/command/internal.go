@@ -140,7 +140,11 @@ func storeCell(tx *Tx, c *Call) Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	tx.Apply(replica.Change{Kind: replica.Merge, Cell: made})
+	delta, ok := made.AsMergeable()
+	if !ok {
+		return tx.Fail(version.ErrNotMergeable)
+	}
+	tx.Apply(replica.Change{Kind: replica.Merge, Cell: delta})
 	return OK()
 }
 
@@ -173,7 +177,8 @@ func restamp(tx *Tx, c *Call) Reply {
 
 // Resent returns the change that replicates a string's whole cell. ok is false if there is none.
 func Resent(cell *version.Cell) (c replica.Change, ok bool) {
-	return replica.Change{Kind: replica.Merge, Cell: cell}, !cell.IsBlank() && !cell.IsHead()
+	whole, ok := cell.AsMergeable()
+	return replica.Change{Kind: replica.Merge, Cell: whole}, ok && !cell.IsBlank()
 }
 
 // Restamped returns the change that replaces the value or tombstone with a dot by a copy of

@@ -51,7 +51,8 @@ const maxFetchedBytes = 16 << 10
 
 // fetch answers the key's cell, which is empty if there is none, or null if it is too large.
 func fetch(tx *Tx, _ *Call) Reply {
-	return BulkOrNull(tx.cell.Bytes(), !tx.cell.IsHead() && !tx.cell.IsExcerpt() && len(tx.cell.Bytes()) <= maxFetchedBytes)
+	whole, ok := tx.cell.AsMergeable()
+	return BulkOrNull(whole.Bytes(), ok && len(whole.Bytes()) <= maxFetchedBytes)
 }
 
 // FetchedCell decodes the reply to [Fetch]. ok is false if it has none.
@@ -74,13 +75,14 @@ func validate(tx *Tx, c *Call) Reply {
 		return OK()
 	}
 	minter := ReadMinter(&state)
-	delta, err := version.DecodeCell(bytes.Clone(c.Args[3]))
+	cell, err := version.DecodeCell(bytes.Clone(c.Args[3]))
+	delta, isMergeable := cell.AsMergeable()
 	var changes wire.ChangeBatch
 	if err == nil && len(c.Args) > 4 {
 		changes, err = wire.DecodeReport(c.Args[4])
 	}
 	sink, ok := tx.access.(eventSink)
-	if err != nil || !ok || !state.Done() || delta == nil {
+	if err != nil || !ok || !state.Done() || cell == nil || !isMergeable {
 		return tx.Fail(ErrSyntax)
 	}
 	if tx.Apply(replica.Change{Kind: replica.Install, Cell: delta, Minter: &minter}); tx.err == replica.ErrChanged {

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/hlc"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
@@ -30,7 +31,7 @@ func (l *leader) Cell() *version.Cell { return l.cell }
 
 func (l *leader) Change(c replica.Change) (err error) {
 	if c.Kind == replica.Merge {
-		l.cell = version.Merge(l.cell, c.Cell)
+		l.cell = celltest.Merge(l.cell, c.Cell.Cell())
 		return nil
 	}
 	at := cmp.Or(c.Time, hlc.TimestampAt(deleteNow))
@@ -78,19 +79,19 @@ func TestUnseenWriteSurvivesEviction(t *testing.T) {
 		l, counted, arrival := &leader{cell: seen}, 0, rapid.IntRange(0, owners).Draw(t, "evictions before it arrives")
 		for i := range owners + 1 {
 			if i == arrival {
-				l.cell = version.Merge(l.cell, race)
+				l.cell = celltest.Merge(l.cell, race.Cell())
 			}
 			if i < owners {
 				counted += l.evict(t, seen)
 			}
-			if slices.ContainsFunc(version.Merge(l.cell, seen).Versions, func(v version.Version) bool { return string(v.Value) == "old" }) {
+			if slices.ContainsFunc(celltest.Merge(l.cell, seen).Versions, func(v version.Version) bool { return string(v.Value) == "old" }) {
 				t.Fatal("a replica that has missed the eviction brings the value back")
 			}
 		}
 		if counted != min(arrival, 1) {
 			t.Errorf("%d evictions were counted", counted)
 		}
-		if s, ok := version.Merge(l.cell, seen).Winner(deleteExpiry); !ok || string(s.Value) != "new" {
+		if s, ok := celltest.Merge(l.cell, seen).Winner(deleteExpiry); !ok || string(s.Value) != "new" {
 			t.Errorf("the key holds %q, %v", s.Value, ok)
 		}
 	})

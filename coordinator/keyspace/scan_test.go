@@ -44,7 +44,7 @@ func TestEachRow(t *testing.T) {
 				pages = append(pages, pageOf(cells, after, rapid.IntRange(1, 4).Draw(t, "limit")))
 			}
 			next := eachRow(pages, func(key wire.Key, copies []*version.Cell) {
-				if _, alive := version.MergeAll(copies).Winner(0); alive {
+				if _, alive := mergeSummaries(copies).Winner(0); alive {
 					got = append(got, string(key.Key))
 				}
 			})

@@ -14,7 +14,7 @@ const fieldCost = 2 << 10
 // delta is what one operation wrote to its key.
 type delta struct {
 	key  int32
-	cell *version.Cell
+	cell version.Mergeable
 }
 
 // collectDeltas gives each group one cell for each key that the operations have written. It returns how many bytes every
@@ -22,7 +22,7 @@ type delta struct {
 func (b *batch) collectDeltas() (bytes int) {
 	for n := range b.updates.Ops {
 		u, key := &b.updates.Ops[n], b.live[n].key
-		if u.Err != nil || u.Delta == nil {
+		if u.Err != nil || u.Delta.Cell() == nil {
 			continue
 		}
 		b.deltas = append(b.deltas, delta{key, u.Delta})
@@ -44,7 +44,7 @@ func (b *batch) collectDeltas() (bytes int) {
 			n++
 		}
 		g, state := b.groupOf(key), &b.states[key]
-		state.cell, left = mergeAll(left[:n]), left[n:]
+		state.cell, left = mergeAll(left[:n]).Cell(), left[n:]
 		g.cells = append(g.cells, wire.KeyedCell{Key: b.keys.keys[key].key, Cell: state.cell, Base: state.base})
 	}
 	return bytes
@@ -52,7 +52,7 @@ func (b *batch) collectDeltas() (bytes int) {
 
 // mergeAll merges by divide and conquer. Merged one by one, thousands of fields of a hash would
 // each be copied thousands of times.
-func mergeAll(all []delta) *version.Cell {
+func mergeAll(all []delta) version.Mergeable {
 	if len(all) == 1 {
 		return all[0].cell
 	}

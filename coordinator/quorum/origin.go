@@ -74,7 +74,7 @@ func (r *recentCells) add(cell *version.Cell) {
 	if cell == nil || cell.Collection != nil {
 		return
 	}
-	if len(cell.Bytes()) > maxRecentBytes {
+	if len(cell.Bytes()) > maxRecentBytes || cell.IsExcerpt() {
 		cell = cell.Summarize().Cell()
 	}
 	r[cell.Digest()%maxRecentCells].Store(cell)
@@ -86,7 +86,8 @@ func (r *recentCells) isCovered(digest uint64, own *version.Cell) bool {
 	if cell == nil || cell.Digest() != digest || own == nil || own.Collection != nil {
 		return false
 	}
-	return version.Merge(own, cell).Digest() == own.Digest()
+	recent, ok := cell.AsMergeable()
+	return ok && own.Apply(recent).Digest() == own.Digest()
 }
 
 // originWait bounds the wait for copies beyond the quorum, as does half of the request's time.

@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/hlc"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
@@ -35,14 +36,14 @@ func TestRecentCellsCoverOnlyWhatAddsNothing(t *testing.T) {
 					cell = next
 				}
 			default:
-				cell = version.Merge(cell, replicas[node.Draw(t, "from")])
+				cell = celltest.Merge(cell, replicas[node.Draw(t, "from")])
 			}
 			if replicas[at] = cell; cell == nil {
 				continue
 			}
 			recent.add(cell)
 			for _, own := range replicas {
-				want := version.Merge(own, cell).Digest() == own.Digest()
+				want := celltest.Merge(own, cell).Digest() == own.Digest()
 				if got := recent.isCovered(cell.Digest(), own); got != want {
 					t.Fatalf("%v covers %v: %t, want %t", own, cell, got, want)
 				}

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"fmt"
 	"runtime"
 	"slices"
 	"time"
@@ -114,9 +115,9 @@ func (d *readDriver) repairLocal(ctx context.Context) {
 		switch it := &d.items[n]; {
 		case !it.behind || it.err != nil:
 		case it.local.IsHead() && it.projection.AffectedBy(it.missing):
-			again, missing = append(again, it), append(missing, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
+			again, missing = append(again, it), append(missing, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing.Cell()})
 		case it.monotonic:
-			missing = append(missing, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
+			missing = append(missing, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing.Cell()})
 		default:
 			d.q.repairs.add("", it.key, it.missing, d.began)
 		}
@@ -179,7 +180,7 @@ type readItem struct {
 	withHints  *version.Cell      // local merged with this node's hints, if this node is not an owner
 	cell       *version.Cell      // the answer
 	behind     bool               // the local replica lacks a part of the answer, and has to be repaired
-	missing    *version.Cell      // what repairs it
+	missing    version.Mergeable  // what repairs it
 	diverged   bool               // this replica and another each lack many of the other's writes
 	postponed  bool               // local is a head, whose fields are loaded once the quorum is met
 	mayDefer   bool
@@ -549,10 +550,13 @@ func (d *readDriver) resolveGroup(g *readGroup) {
 			it.err = &route.NoQuorumError{Op: "read", Need: g.tally.need, Got: g.ownerVotes()}
 			continue
 		}
-		var newer *version.Cell
+		var newer version.Mergeable
 		for _, l := range g.answers {
 			if !l.same {
-				if newer = version.Merge(newer, l.got[at].Cell); l.got[at].IsAhead() {
+				theirs, ok := l.got[at].Cell.AsMergeable()
+				if newer = version.Merge(newer, theirs); !ok {
+					it.err = fmt.Errorf("%s: %w", l.Node, version.ErrNotMergeable)
+				} else if l.got[at].IsAhead() {
 					it.err = &route.BehindError{Node: l.Node}
 				}
 			}
@@ -561,10 +565,11 @@ func (d *readDriver) resolveGroup(g *readGroup) {
 			continue
 		}
 		if it.cell = it.local; it.local.IsHead() {
-			it.missing, it.behind = newer, newer != nil // the local replica merges it, and is read again
+			it.missing, it.behind = newer, newer.Cell() != nil // the local replica merges it, and is read again
 			continue
 		}
-		it.cell = version.Merge(version.Merge(it.cell, it.withHints), newer)
+		withHints, _ := it.withHints.AsMergeable() // it is whole, or nil
+		it.cell = it.local.Apply(withHints).Apply(newer)
 		if it.cell.IsBlank() && !g.ownerAnswered() {
 			d.q.Counters.NoQuorum.Add(1)
 			it.err = &route.NoQuorumError{Op: "read", Need: g.tally.need, Unknown: true}
@@ -579,7 +584,11 @@ func (d *readDriver) resolveGroup(g *readGroup) {
 // marks the item if the local replica does. Fallbacks are not repaired: they only hold hints.
 func (d *readDriver) queueRepairs(g *readGroup, it *readItem, at int) {
 	repairSelf := g.selfIsOwner() && g.tally.succeeded&bit(0) != 0 || !g.selfIsOwner() && d.beforeWrite
-	it.missing, it.behind = it.cell, repairSelf && it.local.Digest() != it.cell.Digest()
+	whole, ok := it.cell.AsMergeable()
+	if !ok {
+		return // an excerpt repairs no replica
+	}
+	it.missing, it.behind = whole, repairSelf && it.local.Digest() != it.cell.Digest()
 	for _, l := range g.answers {
 		held := it.local
 		switch status := l.got[at].Status; {
@@ -591,7 +600,7 @@ func (d *readDriver) queueRepairs(g *readGroup, it *readItem, at int) {
 		switch {
 		case held.Digest() == it.cell.Digest():
 		case it.monotonic && d.origin != "": // the client's next read may not include this node
-			d.awaitedRepairs = append(d.awaitedRepairs, repair{l.Node, wire.KeyedCell{Key: it.key, Cell: it.missing}, d.began})
+			d.awaitedRepairs = append(d.awaitedRepairs, repair{l.Node, wire.KeyedCell{Key: it.key, Cell: it.missing.Cell()}, d.began})
 		default:
 			d.q.repairs.add(l.Node, it.key, it.missing, d.began)
 		}

@@ -100,7 +100,7 @@ func (b *batch) runReads(ctx context.Context) {
 		}
 		b.states[it.tag].read.err, b.states[it.tag].read.diverged = it.err, it.diverged
 		if it.behind {
-			behind = append(behind, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
+			behind = append(behind, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing.Cell()})
 		}
 	}
 	if err := b.q.catchUp(ctx, behind, rd.began, within.Deadline, within.Last, false); err != nil {

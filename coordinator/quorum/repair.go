@@ -60,14 +60,14 @@ func (q *repairQueue) init(stats *Counters) {
 
 // add queues the cell for node, merged with one that already waits for the same node and
 // key. read is when the cell was read. It copies the key and never blocks.
-func (q *repairQueue) add(node string, key wire.Key, cell *version.Cell, read time.Time) {
+func (q *repairQueue) add(node string, key wire.Key, cell version.Mergeable, read time.Time) {
 	name := repairKey{node, key.Slot, key.DB, string(key.Key)}
 	q.mu.Lock()
 	if at, ok := q.index[name]; ok {
 		old := &q.queue[at].cell
 		q.queue[at].read = route.Earlier(q.queue[at].read, read)
 		q.bytes -= len(old.Cell.Bytes())
-		old.Cell = version.Merge(old.Cell, cell)
+		old.Cell = old.Cell.Apply(cell)
 		q.bytes += len(old.Cell.Bytes())
 		q.mu.Unlock()
 		return
@@ -79,7 +79,7 @@ func (q *repairQueue) add(node string, key wire.Key, cell *version.Cell, read ti
 		return
 	}
 	q.index[name] = len(q.queue)
-	q.queue = append(q.queue, repair{node, wire.KeyedCell{Key: cloneKey(key), Cell: cell}, read})
+	q.queue = append(q.queue, repair{node, wire.KeyedCell{Key: cloneKey(key), Cell: cell.Cell()}, read})
 	q.bytes += size
 	q.mu.Unlock()
 	q.stats.RepairsQueued.Add(1)

@@ -21,6 +21,7 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
@@ -37,10 +38,10 @@ func TestRepairQueue(t *testing.T) {
 	}
 	name := []byte("key")
 	read := time.Now()
-	q.add("n1", wire.Key{Key: name}, a, read)
-	q.add("n1", wire.Key{Key: name}, b, read.Add(-time.Second))
-	q.add("n1", wire.Key{Key: name}, a, read)
-	q.add("n2", wire.Key{Key: name}, a, read)
+	q.add("n1", wire.Key{Key: name}, celltest.Mergeable(a), read)
+	q.add("n1", wire.Key{Key: name}, celltest.Mergeable(b), read.Add(-time.Second))
+	q.add("n1", wire.Key{Key: name}, celltest.Mergeable(a), read)
+	q.add("n2", wire.Key{Key: name}, celltest.Mergeable(a), read)
 	name[0] = 'x'
 	all := q.takeAll()
 	if len(all) != 2 || len(all[0].cell.Cell.Versions) != 2 || !bytes.Equal(all[0].cell.Key.Key, []byte("key")) {
@@ -50,14 +51,14 @@ func TestRepairQueue(t *testing.T) {
 		t.Fatal("what was joined is as old as its oldest part")
 	}
 	for i := range 2 * maxRepairs {
-		q.add("n1", wire.Key{Key: fmt.Append(nil, i)}, a, read)
+		q.add("n1", wire.Key{Key: fmt.Append(nil, i)}, celltest.Mergeable(a), read)
 	}
 	if got := len(q.takeAll()); got != maxRepairs || stats.RepairsDropped.Load() != maxRepairs {
 		t.Fatal(got)
 	}
 	large := sampleCell(t, strings.Repeat("x", maxRepairBytes/2), false)
 	for i := range 5 {
-		q.add("n1", wire.Key{Key: fmt.Append(nil, i)}, large, read)
+		q.add("n1", wire.Key{Key: fmt.Append(nil, i)}, celltest.Mergeable(large), read)
 	}
 	if got := len(q.takeAll()); got != 1 || q.bytes != 0 {
 		t.Fatal(got, q.bytes)
@@ -70,8 +71,8 @@ func TestOldRepairsAreDropped(t *testing.T) {
 		peers := new(recordingPeers)
 		q := startQuorums(t, peers)
 		cell, old := sampleCell(t, "v", false), wire.Key{Key: []byte("old")}
-		q.repairs.add("n2", old, cell, time.Now().Add(-wire.OpLifetime))
-		q.repairs.add("n2", wire.Key{Key: []byte("new")}, cell, time.Now())
+		q.repairs.add("n2", old, celltest.Mergeable(cell), time.Now().Add(-wire.OpLifetime))
+		q.repairs.add("n2", wire.Key{Key: []byte("new")}, celltest.Mergeable(cell), time.Now())
 		time.Sleep(time.Second)
 		if done, dropped := q.Counters.RepairsDone.Load(), q.Counters.RepairsDropped.Load(); done != 1 || dropped != 1 {
 			t.Fatalf("%d repairs done, %d dropped", done, dropped)

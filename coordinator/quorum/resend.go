@@ -33,7 +33,7 @@ func renewalsWithoutValue(reports []wire.Shadowed, n int, delta func(i int) wire
 // resendValues replicates those cells, one at a time because they are large.
 func (q *Quorums) resendValues(ctx context.Context, req Request, writes []Write, reports []wire.Shadowed) {
 	delta := func(i int) wire.KeyedCell {
-		return wire.KeyedCell{Key: writes[i].Update.Key, Cell: writes[i].Update.Delta}
+		return wire.KeyedCell{Key: writes[i].Update.Key, Cell: writes[i].Update.Delta.Cell()}
 	}
 	req.Shared = false // the writes are stored, so their clients cannot repeat them
 	for _, at := range renewalsWithoutValue(reports, len(writes), delta) {

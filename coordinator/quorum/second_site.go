@@ -171,7 +171,7 @@ func (q *Quorums) readLacking(ctx context.Context, byHolder map[string][]wire.Qu
 
 // needsOtherSite reports whether a write has succeeded in this site, and has to wait for another one.
 func needsOtherSite(w *Write) bool {
-	return w.TwoSites && w.Err == nil && w.Mode != ReadOnly && (w.Update.Delta != nil || w.Update.Next != nil)
+	return w.TwoSites && w.Err == nil && w.Mode != ReadOnly && (w.Update.Delta.Cell() != nil || w.Update.Next != nil)
 }
 
 // awaitOtherSite fails the writes that need a second site, unless that confirms them in time. A dependency

@@ -98,7 +98,7 @@ func (b *batch) outcome(op *operation) error {
 		return b.refusal
 	case op.Update.Err != nil:
 		return op.Update.Err
-	case op.Update.Delta == nil || group.result == quorumMet:
+	case op.Update.Delta.Cell() == nil || group.result == quorumMet:
 		return nil
 	}
 	b.q.Counters.Uncertain.Add(1)

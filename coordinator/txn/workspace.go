@@ -328,7 +328,7 @@ func (w *workspace) validation(install bool) *Batch {
 	for i := from; i < len(w.Keys); i++ {
 		if k := w.Keys[i]; install && k.IsWritten() {
 			for _, delta := range k.Writes() {
-				add(i, delta, events[k.Key.Slot])
+				add(i, delta.Cell(), events[k.Key.Slot])
 				delete(events, k.Key.Slot)
 			}
 		} else if i >= w.validated {

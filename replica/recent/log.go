@@ -152,17 +152,18 @@ func (l *Log) Since(row []byte, hash uint64, observed vclock.DotSet) (writes, no
 	if now == nil {
 		return nil, nil, false
 	}
-	var cells []*version.Cell
+	var cells []version.Mergeable
 	for _, b := range encoded {
 		c, err := version.DecodeCell(b)
-		if err != nil {
+		write, ok := c.AsMergeable()
+		if err != nil || !ok {
 			return nil, nil, false
 		}
 		if c != nil && c.HasUnobserved(observed) {
-			cells = append(cells, c)
+			cells = append(cells, write)
 		}
 	}
-	return version.MergeAll(cells), now, true
+	return version.MergeAll(cells).Cell(), now, true
 }
 
 // since follows the links back. Lanes wait for l.mu, so it is only held to find each entry.

@@ -33,7 +33,7 @@ func (h *hash) edit(t *testing.T, size int) Change {
 	if head, ok := next.AsHead(); ok {
 		next = head.WithoutLoaded().Cell()
 	}
-	c := Change{Row: h.row, Hash: h.id, Was: h.head, Write: write, Now: next}
+	c := Change{Row: h.row, Hash: h.id, Was: h.head, Write: write.Cell(), Now: next}
 	h.head = c.Now
 	return c
 }

@@ -136,7 +136,7 @@ func decodeApply(body []byte, flags byte) ([]KeyedCell, error) {
 	}
 	r := reader{Reader: codec.Read(body)}
 	r.Check(r.Byte() == flags)
-	cells := r.cells(shared)
+	cells := r.writes(shared)
 	if len(r.Rest) > 0 && !r.Bad {
 		if !shared {
 			r.Rest = bytes.Clone(r.Rest)
@@ -173,6 +173,16 @@ func MapKeys[T any](kind uint8, body []byte, f func(db uint8, key []byte) T) []T
 // The cells of a message of up to maxSharedFrame bytes share one copy of it. Those of a larger
 // message get a copy each, so that a cached cell never retains much more memory than its own.
 const maxSharedFrame = 4 << 10
+
+// writes is cells for a message whose cells are to be stored. It refuses a summary too.
+func (r *reader) writes(shared bool) []KeyedCell {
+	cells := r.cells(shared)
+	for i := range cells {
+		_, ok := cells[i].Cell.AsMergeable()
+		r.Check(ok)
+	}
+	return cells
+}
 
 // cells reads n and n × (key, cell). Unless the message's memory is shared,
 // every item gets its own.
@@ -265,6 +275,6 @@ func DecodeHint(body []byte) (owner string, ignoreHintLimit bool, cells []KeyedC
 	flags := r.Byte()
 	name := r.Bytes()
 	r.Check(flags&^flagIgnoreHintLimit == 0 && len(name) > 0 && len(name) <= maxOwnerName)
-	cells = r.cells(shared)
+	cells = r.writes(shared)
 	return string(name), flags == flagIgnoreHintLimit, cells, r.end("hints to keep")
 }

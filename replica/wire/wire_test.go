@@ -342,3 +342,23 @@ func TestHashesRoundTrip(t *testing.T) {
 		}
 	})
 }
+
+// A replica that stored a head or a summary would lose the collection's fields.
+func TestWritesMustBeMergeable(t *testing.T) {
+	t.Parallel()
+	edit := version.Edit{Kind: version.Hash, Changes: []version.FieldChange{{Name: []byte("f"), Value: []byte("v")}}}
+	whole, _, _, _ := (*version.Cell)(nil).Edit(version.Mint{Actor: vclock.Actor{ID: 1}, Time: 1}, edit)
+	head, _ := whole.Split(2)
+	for cell, want := range map[*version.Cell]error{whole: nil, head.Cell(): ErrMalformed, whole.Summarize().Cell(): ErrMalformed} {
+		cells := []KeyedCell{{Key: Key{Key: []byte("k")}, Cell: cell}}
+		_, errApply := DecodeApply(AppendApply(nil, cells))
+		_, _, _, errHint := DecodeHint(AppendHinted(nil, "n2", false, AppendApply(nil, cells)))
+		_, errRecord := DecodeCommitRecord(AppendCommitRecord(nil, &CommitRecord{Cells: cells}))
+		_, _, errShip := DecodeShipChecked(AppendShipChecked(nil, cells, nil))
+		for i, err := range []error{errApply, errHint, errRecord, errShip} {
+			if !errors.Is(err, want) {
+				t.Errorf("message %d with the cell %x: got %v, want %v", i, cell.Bytes(), err, want)
+			}
+		}
+	}
+}

@@ -36,7 +36,7 @@ func BenchmarkMerge(b *testing.B) {
 	old, _, _, _ := (*Cell)(nil).Put(n1, Write{Value: make([]byte, 64)})
 	c, _, _, _ := old.Put(n2, Write{Value: make([]byte, 64)})
 	for b.Loop() {
-		Merge(old, c)
+		mergeAny(old, c)
 	}
 }
 
@@ -53,7 +53,7 @@ func BenchmarkEdit(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				next, delta, _, _ := c.Edit(n1, Edit{Kind: Hash, Changes: changes[:1]})
-				c, other = next, Merge(other, delta)
+				c, other = next, mergeAny(other, delta.Cell())
 			}
 		})
 	}
@@ -74,17 +74,17 @@ func BenchmarkReplicated(b *testing.B) {
 	value, field := make([]byte, 100), []byte("field")
 	writes := map[string]func(*Cell, Mint) (next, delta *Cell){
 		"string": func(c *Cell, m Mint) (next, delta *Cell) {
-			next, delta, _, _ = c.Put(m, Write{Value: value})
+			next, delta, _, _ = asCells(c.Put(m, Write{Value: value}))
 			return next, delta
 		},
 		"counter": func(c *Cell, m Mint) (next, delta *Cell) {
-			next, delta, _, _ = c.Increment(m, 1)
+			next, delta, _, _ = asCells(c.Increment(m, 1))
 			return next, delta
 		},
 		"hash": func(c *Cell, m Mint) (next, delta *Cell) {
 			v, _ := c.View(m.Now)
 			v.Get(field)
-			next, delta, _, _ = c.Edit(m, Edit{Kind: Hash, Changes: []FieldChange{{Name: field, Value: value}}})
+			next, delta, _, _ = asCells(c.Edit(m, Edit{Kind: Hash, Changes: []FieldChange{{Name: field, Value: value}}}))
 			return next, delta
 		},
 	}
@@ -101,7 +101,7 @@ func BenchmarkReplicated(b *testing.B) {
 					if err != nil {
 						b.Fatal(err)
 					}
-					c[r+1] = Merge(c[r+1], received)
+					c[r+1] = mergeAny(c[r+1], received)
 				}
 			}
 			for i := range cells {

@@ -19,11 +19,11 @@ func TestIncludes(t *testing.T) {
 				next, delta := replicas[i].someWrite(t, Mint{Actor: actorOf(i), Time: hlc.Timestamp(n + 1), Now: 1})
 				replicas[i], network = next, append(network, delta, next)
 			} else {
-				replicas[i] = Merge(replicas[i], network[rapid.IntRange(0, len(network)-1).Draw(t, "message")]).State()
+				replicas[i] = mergeAny(replicas[i], network[rapid.IntRange(0, len(network)-1).Draw(t, "message")]).State()
 			}
 			for _, c := range network {
 				state := replicas[i].Summarize().Cell()
-				merged := Merge(c, replicas[i]).State()
+				merged := mergeAny(c, replicas[i]).State()
 				if !merged.Summarize().Cell().Includes(state) {
 					t.Fatalf("%v\ndoes not include\n%v", merged, replicas[i])
 				}

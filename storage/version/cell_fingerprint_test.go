@@ -16,15 +16,15 @@ func (c *Cell) someWrite(t *rapid.T, m Mint) (next, delta *Cell) {
 	var err error
 	switch do := rapid.IntRange(0, 7).Draw(t, "write"); {
 	case do < 2 || ok && (do == 2) != (shown.Version.Kind() == String): // or it would be of the wrong type
-		next, delta, _, err = c.Put(m, Write{Tombstone: do%2 == 0, Value: []byte("1")})
+		next, delta, _, err = asCells(c.Put(m, Write{Tombstone: do%2 == 0, Value: []byte("1")}))
 	case do == 2:
-		next, delta, _, err = c.Increment(m, 1)
+		next, delta, _, err = asCells(c.Increment(m, 1))
 	default:
 		change := FieldChange{Name: []byte{'a' + byte(do%2)}, Add: do < 6, By: 1}
 		if do == 6 {
 			change.Value = []byte("1")
 		}
-		next, delta, _, err = c.Edit(m, Edit{Kind: Hash, Changes: []FieldChange{change}})
+		next, delta, _, err = asCells(c.Edit(m, Edit{Kind: Hash, Changes: []FieldChange{change}}))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -63,7 +63,7 @@ func TestFingerprint(t *testing.T) {
 			case do == 2:
 				network = append(network, Projection{Names: [][]byte{[]byte("a")}}.of(replicas[i]))
 			default:
-				replicas[i] = Merge(replicas[i], network[rapid.IntRange(0, len(network)-1).Draw(t, "message")]).State()
+				replicas[i] = mergeAny(replicas[i], network[rapid.IntRange(0, len(network)-1).Draw(t, "message")]).State()
 			}
 			c := replicas[i]
 			if same := marked[c.Fingerprint()]; same != nil && !maps.Equal(c.shown(), same.shown()) {
@@ -72,14 +72,14 @@ func TestFingerprint(t *testing.T) {
 			marked[c.Fingerprint()] = c
 		}
 		a, b := replicas[0], replicas[1]
-		want := Merge(a, b).Fingerprint()
-		for _, got := range []*Cell{Merge(a.Summarize().Cell(), b), Merge(a, b.Summarize().Cell()), Merge(a.Summarize().Cell(), b.Summarize().Cell())} {
+		want := mergeAny(a, b).Fingerprint()
+		for _, got := range []*Cell{mergeAny(a.Summarize().Cell(), b), mergeAny(a, b.Summarize().Cell()), mergeAny(a.Summarize().Cell(), b.Summarize().Cell())} {
 			if got.Fingerprint() != want {
 				t.Fatalf("%v\nand\n%v\nhave another mark without fields: %v", a, b, got)
 			}
 		}
 		if a.IsCollection() && a.CanSplit() {
-			if head, _ := a.Split(2); head.Fingerprint() != a.Fingerprint() || Merge(head.Cell(), b.Summarize().Cell()).Fingerprint() != want {
+			if head, _ := a.Split(2); head.Fingerprint() != a.Fingerprint() || mergeAny(head.Cell(), b.Summarize().Cell()).Fingerprint() != want {
 				t.Fatalf("%v\nhas another mark when it is cut", a)
 			}
 		}

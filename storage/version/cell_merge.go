@@ -8,8 +8,24 @@ import (
 // Merge is the join of the semilattice. It returns every version of a and b whose dot is in no
 // other version's causal past, each actor's later contribution, and the merged fields. It is
 // commutative, associative and idempotent (invariant: convergent merge). If the result equals a
-// or b, that pointer is returned.
-func Merge(a, b *Cell) *Cell {
+// or b, it is that very cell.
+func Merge(a, b Mergeable) Mergeable { return Mergeable{merge(a.cell, b.cell)} }
+
+// Apply merges d into a cell of any form, as a replica does with what it has loaded of a key. A head or an
+// excerpt must have what the merge needs: see [Head.Merge] and [Excerpt.Merge]. The result is c itself if d
+// adds nothing.
+func (c *Cell) Apply(d Mergeable) *Cell {
+	switch {
+	case c == nil || c.Collection == nil || c.rowSet == 0 || d.cell == nil:
+		return merge(c, d.cell)
+	case c.rowSet == summaryRowSet:
+		return mergeSummaries(c, d.cell)
+	}
+	return Head{c}.Merge(d)
+}
+
+// merge is Merge. a may also be an outline.
+func merge(a, b *Cell) *Cell {
 	switch {
 	case a == nil:
 		return b
@@ -52,10 +68,10 @@ func (c *Cell) mergeContribution(t Contribution) *Cell {
 
 // MergeAll merges cells pairwise, as a tree. Merging them one by one would copy each field of a
 // collection again and again.
-func MergeAll(cells []*Cell) *Cell {
+func MergeAll(cells []Mergeable) Mergeable {
 	switch n := len(cells); n {
 	case 0:
-		return nil
+		return Mergeable{}
 	case 1:
 		return cells[0]
 	default:

@@ -110,12 +110,12 @@ func newDelta(versions []Version, contributions []Contribution, fields []Field, 
 }
 
 // deltaOf returns a delta with c's state of the given fields.
-func (c *Cell) deltaOf(fields []Field) *Cell {
+func (c *Cell) deltaOf(fields []Field) Mergeable {
 	observed := c.observed()
 	for i := range fields {
 		fields[i].Past = fields[i].observed(observed)
 	}
-	return newDelta(slices.Clone(c.Versions), c.Contributions, fields, c.clock())
+	return Mergeable{newDelta(slices.Clone(c.Versions), c.Contributions, fields, c.clock())}
 }
 
 // withCollection returns a cell with c's versions and contributions. It takes ownership of coll and its Fields.

@@ -13,7 +13,7 @@ import (
 
 // Renew gives all live siblings of a string an expiry, in Unix ms; 0: none. The key must exist. Results
 // and errors are those of [Cell.Put]. With bare, the delta has no value, and the cell may be an outline.
-func (c *Cell) Renew(m Mint, expiry int64, bare bool) (next, delta *Cell, dot vclock.Dot, err error) {
+func (c *Cell) Renew(m Mint, expiry int64, bare bool) (next *Cell, delta Mergeable, dot vclock.Dot, err error) {
 	var renewals []Version
 	for _, v := range c.Versions {
 		if v.Kind() == String && !v.Dead(m.Now) {
@@ -28,24 +28,24 @@ func (c *Cell) Renew(m Mint, expiry int64, bare bool) (next, delta *Cell, dot vc
 			t.Expiry, t.Renewed = expiry, max(m.Time, t.Renewed+1)
 		}
 	}
-	delta = NewCell(renewals, contributions)
-	next = Merge(c, delta)
-	switch {
+	delta = Mergeable{NewCell(renewals, contributions)}
+	next = c.Apply(delta)
+	switch whole, isWhole := next.AsMergeable(); {
 	case c.HasFields():
 		// The string hides a collection that would outlive it.
 		// The new version takes the old timestamp, so that concurrent writes win against it.
 		m.Time = cmp.Or(winner.Version.Time, m.Time)
 		return c.Put(m, Write{Value: winner.Value, Expiry: expiry})
-	case !bare && !next.IsHead():
-		delta = next
+	case !bare && isWhole:
+		delta = whole
 	}
 	return next, delta, winner.Version.Dot, nil
 }
 
 // FreeValues returns the delta that ends a string and drops its values. Unlike a tombstone, it loses
 // against every renewal that it has not seen: the replica that made one keeps the value, and repair
-// returns it to the others. The result is nil if there is no value, or if the key would live on.
-func (c *Cell) FreeValues() (delta *Cell) {
+// returns it to the others. ok is false if there is no value, or if the key would live on.
+func (c *Cell) FreeValues() (delta Mergeable, ok bool) {
 	var renewals []Version
 	for _, v := range c.Versions {
 		if v.Flags == 0 {
@@ -53,10 +53,10 @@ func (c *Cell) FreeValues() (delta *Cell) {
 			renewals = append(renewals, v.bareRenewal())
 		}
 	}
-	if delta = NewCell(renewals, nil); c.IsHead() || Merge(c, delta).End() > LongAgo {
-		return nil
+	if delta = (Mergeable{NewCell(renewals, nil)}); len(renewals) == 0 || c.IsHead() || c.Apply(delta).End() > LongAgo {
+		return Mergeable{}, false
 	}
-	return delta
+	return delta, true
 }
 
 // AwaitsValueOf reports whether the cell, into which a renewal was merged, lacks that version's value.

@@ -23,14 +23,14 @@ func TestGrowsWith(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		with := Merge(c, put)
+		with := mergeAny(c, put.Cell())
 		_, del, _, errDel := with.Put(m, Write{Tombstone: true})
 		_, expire, _, errExpire := with.Put(m, Write{Value: value, Expiry: 1 << 50})
 		if errDel != nil || errExpire != nil {
 			t.Fatal(errDel, errExpire)
 		}
-		if !c.GrowsWith(put) || c.GrowsWith(del) || with.GrowsWith(del) || with.GrowsWith(expire) || !c.GrowsWith(expire) {
-			t.Fatal(c.GrowsWith(put), c.GrowsWith(del), with.GrowsWith(del), with.GrowsWith(expire), c.GrowsWith(expire))
+		if !c.GrowsWith(put.Cell()) || c.GrowsWith(del.Cell()) || with.GrowsWith(del.Cell()) || with.GrowsWith(expire.Cell()) || !c.GrowsWith(expire.Cell()) {
+			t.Fatal(c.GrowsWith(put.Cell()), c.GrowsWith(del.Cell()), with.GrowsWith(del.Cell()), with.GrowsWith(expire.Cell()), c.GrowsWith(expire.Cell()))
 		}
 	})
 }
@@ -40,7 +40,7 @@ func TestFieldsGrowWith(t *testing.T) {
 	m := Mint{Actor: vclock.Actor{ID: 9}, Time: 1 << 40, Now: 1}
 	edit := func(c *Cell, changes ...FieldChange) (next, delta *Cell) {
 		t.Helper()
-		next, delta, _, err := c.Edit(m, Edit{Kind: Hash, Changes: changes})
+		next, delta, _, err := asCells(c.Edit(m, Edit{Kind: Hash, Changes: changes}))
 		if err != nil {
 			t.Fatal(err)
 		}

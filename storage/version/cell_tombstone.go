@@ -42,6 +42,7 @@ func (c *Cell) IsWorthCollecting(now int64) bool {
 
 // WithoutDead returns the cell after tombstone collection, or nil if nothing is left. It is
 // only safe if every owner has the same copy, and no other copy exists (invariant: no resurrection).
+// Unless nothing is left, the cell must be whole.
 //
 // A removed counter field takes two rounds: its contributions go first, and its tombstone only when
 // no owner has them. A merge with an owner that has not collected brings back contributions, but not

@@ -18,7 +18,7 @@ type Write struct {
 
 // Put writes a value or a tombstone under a new dot. It returns the new cell, the delta that
 // carries the write to other replicas, and the dot. It fails with [ErrTooManySiblings].
-func (c *Cell) Put(m Mint, w Write) (next, delta *Cell, dot vclock.Dot, err error) {
+func (c *Cell) Put(m Mint, w Write) (next *Cell, delta Mergeable, dot vclock.Dot, err error) {
 	var seen Context
 	if w.Context != nil {
 		seen = *w.Context
@@ -26,7 +26,7 @@ func (c *Cell) Put(m Mint, w Write) (next, delta *Cell, dot vclock.Dot, err erro
 		seen = seen.FillGaps(m.HighWater)
 	}
 	if dot, err = m.next(max(c.Highest(m.Actor), seen.Past.Highest(m.Actor))); err != nil {
-		return nil, nil, vclock.Dot{}, err
+		return nil, Mergeable{}, vclock.Dot{}, err
 	}
 	v := Version{Dot: dot, Past: seen.Past, Time: m.Time, Expiry: w.Expiry, Seen: seen.Seen}
 	if w.Tombstone {
@@ -36,14 +36,14 @@ func (c *Cell) Put(m Mint, w Write) (next, delta *Cell, dot vclock.Dot, err erro
 	}
 	if (c == nil || c.Collection == nil) && len(seen.Missing) == 0 && w.CounterFields == nil {
 		v.Past = c.truncatePast(seen.Past, m)
-		delta = newSingle(v)
+		delta = Mergeable{newSingle(v)}
 	} else {
 		v.Past = seen.Past.DropOldTimes()
-		delta = c.replaceCollection(m, v, seen.Missing, w)
+		delta = Mergeable{c.replaceCollection(m, v, seen.Missing, w)}
 	}
-	next = Merge(c, delta)
+	next = c.Apply(delta)
 	if c != nil && m.MaxSiblings > 0 && len(next.Versions) > max(m.MaxSiblings, len(c.Versions)) {
-		return nil, nil, vclock.Dot{}, fmt.Errorf("%w (the limit is %d)", ErrTooManySiblings, m.MaxSiblings)
+		return nil, Mergeable{}, vclock.Dot{}, fmt.Errorf("%w (the limit is %d)", ErrTooManySiblings, m.MaxSiblings)
 	}
 	return next, delta, dot, nil
 }

@@ -2,17 +2,9 @@ package version
 
 import "slices"
 
-// mergeCollections is Merge where one of the cells is a collection, or was one.
+// mergeCollections is merge where one of the cells is a collection, or was one.
 func mergeCollections(a, b *Cell) *Cell {
-	switch {
-	case a.Collection != nil && a.rowSet == summaryRowSet || b.Collection != nil && b.rowSet == summaryRowSet:
-		return mergeSummaries(a, b)
-	case b.NumFields() >= manyFields && b.Supersedes(a):
-		return b
-	case a.IsHead():
-		return Head{a}.mergeIntoHead(b)
-	}
-	if a.isReplacedBy(b) {
+	if b.NumFields() >= manyFields && b.Supersedes(a) || a.isReplacedBy(b) {
 		return b
 	}
 	if next, ok := a.applyNextEdit(b); ok {
@@ -21,7 +13,7 @@ func mergeCollections(a, b *Cell) *Cell {
 	return mergeFully(a, b)
 }
 
-// mergeFully is the general merge of two collections, neither of which is a head.
+// mergeFully is the general merge of two collections, each of which is whole or a delta.
 func mergeFully(a, b *Cell) *Cell {
 	mine, theirs := a.observed(), b.observed()
 	all := mine.Union(theirs)
@@ -42,7 +34,8 @@ func mergeFully(a, b *Cell) *Cell {
 	return c
 }
 
-// State converts a delta to the state of a replica that has received nothing else.
+// State converts a delta to the state of a replica that has received nothing else. It returns a cell
+// of another form as it is.
 func (c *Cell) State() *Cell {
 	if !c.isDelta() {
 		return c

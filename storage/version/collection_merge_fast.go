@@ -37,7 +37,7 @@ func (c *Cell) isOneWrite() bool {
 }
 
 // applyNextEditToHead is applyNextEdit for a head into which d's fields are loaded.
-func (h Head) applyNextEditToHead(d *Cell) (next *Cell, ok bool) {
+func (h Head) applyNextEditToHead(d Mergeable) (next *Cell, ok bool) {
 	if !d.isEdit() || len(h.Versions) != 1 || len(h.Contributions)+len(h.Missing) > 0 || len(h.Fields) > len(h.expiries()) {
 		return nil, false
 	}
@@ -161,8 +161,8 @@ func (c *Cell) isSeenBy(v *Version) bool {
 // it.
 const manyFields = 1024
 
-// Supersedes reports whether the whole collection c has observed everything in old, which may
-// be a head, so that Merge(old, c) is c. It may return false although that holds.
+// Supersedes reports whether c is a whole collection that has observed everything in old,
+// so that merging it into old gives c. It may return false although that holds.
 func (c *Cell) Supersedes(old *Cell) bool {
 	if !c.IsCollection() || c.rowSet > 0 || c.IsDelta || len(old.Contributions) > 0 {
 		return false

@@ -30,7 +30,7 @@ func TestFastMerges(t *testing.T) {
 		numbers, size := one("numbers", 4) == 0, 1+one("long", 2)*maxFullStateBytes/2
 		try := func(a, b *Cell) *Cell {
 			if !a.IsCollection() || !b.IsCollection() {
-				return Merge(a, b)
+				return mergeAny(a, b)
 			}
 			want := mergeFully(a, b)
 			got, ok := mergeFast(a, b)
@@ -81,10 +81,10 @@ func TestFastMerges(t *testing.T) {
 			if _, delta, _, err := (*r).Edit(m, e); err == nil {
 				for i := range replicas {
 					if i == at || one("lost", 8) > 0 {
-						replicas[i] = try(replicas[i], delta)
+						replicas[i] = try(replicas[i], delta.Cell())
 					}
 				}
-				cells = append(cells, delta, *r)
+				cells = append(cells, delta.Cell(), *r)
 				if (*r).IsCollection() {
 					cells = append(cells, Projection{Names: [][]byte{[]byte(someFields[one("part", 3)])}}.of(*r))
 				}
@@ -138,7 +138,7 @@ func TestOnlyField(t *testing.T) {
 				if want := mergeFully(was, newEdited(v, Collection{Fields: []Field{f}, Missing: v.Past, IsDelta: true})); !sameCell(next, want) {
 					t.Fatalf("%+v %+v\nbecomes\n%+v %+v, not\n%+v %+v", was, was.Collection, next, next.Collection, want, want.Collection)
 				}
-				if len(next.Fields) == 1 && delta == next {
+				if len(next.Fields) == 1 && delta.Cell() == next {
 					quick++
 				} else {
 					slow++
@@ -146,7 +146,7 @@ func TestOnlyField(t *testing.T) {
 			}
 			replicas[at] = next
 			if other := &replicas[1-at]; one("lost", 4) > 0 {
-				*other = Merge(*other, delta).State()
+				*other = mergeAny(*other, delta.Cell()).State()
 			}
 		}
 	})
@@ -215,7 +215,7 @@ func TestNextWriteKeepsPulledFields(t *testing.T) {
 		if c == nil {
 			changes = append(changes, FieldChange{Name: []byte("long"), Value: make([]byte, maxFullStateBytes)})
 		}
-		next, delta, _, err := c.Edit(Mint{Actor: actorOf(actor), Time: hlc.Timestamp(1 + actor), Now: 1}, Edit{Kind: Hash, Changes: changes})
+		next, delta, _, err := asCells(c.Edit(Mint{Actor: actorOf(actor), Time: hlc.Timestamp(1 + actor), Now: 1}, Edit{Kind: Hash, Changes: changes}))
 		if err != nil {
 			t.Fatal(err)
 		}

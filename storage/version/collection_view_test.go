@@ -86,7 +86,7 @@ func TestAtIsLikeAll(t *testing.T) {
 		t.Fatal(err)
 	}
 	edit(33, Edit{Kind: Set, Changes: []FieldChange{{Name: []byte("n"), Add: true, By: 1}}})
-	c = Merge(c, removed)
+	c = mergeAny(c, removed)
 	v, ok := c.View(33)
 	if !ok || v.Len() != 4 {
 		t.Fatal(ok, v.Len())

@@ -10,7 +10,7 @@ import (
 // Edit applies an edit under a new dot. Results and errors are those of [Cell.Put]. A change
 // without a context replaces all that this cell holds of its field. An edit that leaves no
 // field deletes the key, or leaves it without fields, which reads the same.
-func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot vclock.Dot, err error) {
+func (c *Cell) Edit(m Mint, e Edit) (next *Cell, delta Mergeable, dot vclock.Dot, err error) {
 	if e.OnlyExpired || e.Sweep != nil {
 		return c.freeFields(m, &e)
 	}
@@ -35,7 +35,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot vclock.Dot, err erro
 		}
 	}
 	if dot, err = m.next(highest); err != nil {
-		return nil, nil, vclock.Dot{}, err
+		return nil, Mergeable{}, vclock.Dot{}, err
 	}
 	known := c.Context()
 	v := Version{Dot: dot, Past: known.Past.DropOldTimes(), Time: m.Time, Flags: e.Kind.flags(), Seen: known.Seen}
@@ -49,7 +49,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot vclock.Dot, err erro
 	}
 	if alive && len(e.Changes) == 1 && !e.Expires && e.Rule == LastWriter {
 		if next = c.afterSet(&v, was.field(e.Changes[0].Name), &e.Changes[0]); next != nil {
-			return next, next, dot, nil
+			return next, Mergeable{next}, dot, nil
 		}
 	}
 	partial := alive || c.keepsInvisible(&e, m.Now)
@@ -82,18 +82,18 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot vclock.Dot, err erro
 	}
 	switch {
 	case quick && len(next.enc) <= maxFullStateBytes && next.counters == 0:
-		delta = next
+		delta = Mergeable{next}
 	case partial:
 		// In the fields that it does not name, the delta has observed only its own dot.
-		delta = newEdited(v, Collection{Fields: changes, Missing: v.Past, IsDelta: true})
+		delta = Mergeable{newEdited(v, Collection{Fields: changes, Missing: v.Past, IsDelta: true})}
 	default:
-		delta = c.replaceAll(v, changes, known.Missing, Write{})
+		delta = Mergeable{c.replaceAll(v, changes, known.Missing, Write{})}
 	}
 	if !quick {
-		next = Merge(c, delta)
+		next = c.Apply(delta)
 	}
 	if err := next.checkSiblings(c, e, m.MaxSiblings); err != nil {
-		return nil, nil, vclock.Dot{}, err
+		return nil, Mergeable{}, vclock.Dot{}, err
 	}
 	return next, delta, dot, nil
 }
@@ -185,12 +185,12 @@ func (c *Cell) checkSiblings(was *Cell, e Edit, limit int) error {
 // freeFields is Edit for [Edit.OnlyExpired] and [Edit.Sweep]. No client has asked for this write, so it
 // must change nothing that a client can see: it takes the timestamp of the key's newest version,
 // replaces no version of another kind, and leaves no tombstone if it removes the last field.
-func (c *Cell) freeFields(m Mint, e *Edit) (next, delta *Cell, dot vclock.Dot, err error) {
+func (c *Cell) freeFields(m Mint, e *Edit) (next *Cell, delta Mergeable, dot vclock.Dot, err error) {
 	if !c.IsCollection() || e.Sweep != nil && c.Kind() == String && c.End() > m.Now { // a string would get a sibling
-		return c, nil, vclock.Dot{}, nil
+		return c, Mergeable{}, vclock.Dot{}, nil
 	}
 	if dot, err = m.next(c.Highest(m.Actor)); err != nil {
-		return nil, nil, vclock.Dot{}, err
+		return nil, Mergeable{}, vclock.Dot{}, err
 	}
 	v := Version{Dot: dot, Flags: e.Kind.flags()}
 	for i := range c.Versions {
@@ -216,8 +216,8 @@ func (c *Cell) freeFields(m Mint, e *Edit) (next, delta *Cell, dot vclock.Dot, e
 		}
 	}
 	if len(changes) == 0 {
-		return c, nil, vclock.Dot{}, nil
+		return c, Mergeable{}, vclock.Dot{}, nil
 	}
-	delta = newEdited(v, Collection{Fields: Sorted(changes), Missing: v.Past, IsDelta: true})
-	return Merge(c, delta), delta, dot, nil
+	delta = Mergeable{newEdited(v, Collection{Fields: Sorted(changes), Missing: v.Past, IsDelta: true})}
+	return c.Apply(delta), delta, dot, nil
 }

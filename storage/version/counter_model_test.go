@@ -99,7 +99,7 @@ type countCopy struct {
 }
 
 func (c countCopy) merge(d countCopy) countCopy {
-	return countCopy{Merge(c.cell, d.cell).State(), c.history.with(d.history)}
+	return countCopy{mergeAny(c.cell, d.cell).State(), c.history.with(d.history)}
 }
 
 // countRead is what a client has read at a replica, and may send along with a later write.
@@ -188,7 +188,7 @@ func (w *countWorld) edit(i int, e Edit, read *countRead) {
 		sets.removes = c.Value == nil
 		made.note(sets)
 	}
-	w.written(i, next, countCopy{delta, made}, dot)
+	w.written(i, next, countCopy{delta.Cell(), made}, dot)
 }
 
 // delete removes the whole hash at a replica, or what a client has read of it.
@@ -208,7 +208,7 @@ func (w *countWorld) delete(i int, read *countRead) {
 	w.note("replica %d deletes the hash with %v at %d: %+v", i, dot, w.now, deletion)
 	made := countHistory{}
 	made.note(countEffect{effectID: effectID{dot: dot}, life: w.life, removes: true, seen: seen})
-	w.written(i, next, countCopy{delta, made}, dot)
+	w.written(i, next, countCopy{delta.Cell(), made}, dot)
 }
 
 // written stores a write at its replica, sends it to the network, and has a client read the result.
@@ -346,14 +346,14 @@ func (w *countWorld) checkMerges(want *Cell) {
 	stored := splitCell{}
 	for range w.network {
 		d := w.network[w.one("cell", len(w.network))].cell
-		whole = Merge(whole, d).State()
+		whole = mergeAny(whole, d).State()
 		stored.merge(d)
 		if !bytes.Equal(stored.whole().Bytes(), whole.Bytes()) || stored.head.Digest() != whole.Digest() {
 			w.fail("cut it is\n%+v, whole\n%+v", stored.whole().Collection, whole.Collection)
 		}
 	}
 	for _, c := range slices.Backward(slices.Concat(w.replicas[:], w.network)) {
-		whole = Merge(c.cell, whole).State()
+		whole = mergeAny(c.cell, whole).State()
 	}
 	if !bytes.Equal(whole.Bytes(), want.Bytes()) {
 		w.fail("in another order it is\n%+v, not\n%+v", whole.Collection, want.Collection)

@@ -24,9 +24,9 @@ func TestCountingAgainBringsNothingBack(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			again := incr(t, dead, at(n1, 30), 1, 1)
 			late := at(n2, 100)
-			wantWinner(t, Merge(again, must(t)((*Cell)(nil).Put(late, Write{Value: []byte("5")}))), 200, "6")
-			wantWinner(t, Merge(again, must(t)((*Cell)(nil).Put(late, Write{Tombstone: true}))), 200, "1")
-			wantWinner(t, Merge(again, incr(t, nil, late, 1, 1)), 200, "2")
+			wantWinner(t, mergeAny(again, must(t)((*Cell)(nil).Put(late, Write{Value: []byte("5")}))), 200, "6")
+			wantWinner(t, mergeAny(again, must(t)((*Cell)(nil).Put(late, Write{Tombstone: true}))), 200, "1")
+			wantWinner(t, mergeAny(again, incr(t, nil, late, 1, 1)), 200, "2")
 		})
 	}
 }
@@ -38,9 +38,9 @@ func TestCountingAgainLosesNothing(t *testing.T) {
 	limited := must(t)((*Cell)(nil).Put(at(n1, 10), Write{Value: []byte("1"), Expiry: 20}))
 	longer := must(t)(limited.Put(at(n2, 100), Write{Value: []byte("1"), Expiry: 1000}))
 	counted := incr(t, limited, at(n1, 16), 10, 11)
-	wantWinner(t, Merge(counted, longer), 200, "11")
+	wantWinner(t, mergeAny(counted, longer), 200, "11")
 	again := incr(t, counted, at(n1, 30), 100, 100)
-	wantWinner(t, Merge(again, longer), 200, "111")
+	wantWinner(t, mergeAny(again, longer), 200, "111")
 }
 
 // Invariant: exactly-once increments. One node increments and deletes, and others write the
@@ -64,7 +64,7 @@ func TestWhatIsCounted(t *testing.T) {
 			m := Mint{Actor: actorOf(i), Time: clock.Now(), Now: 1}
 			switch do := rapid.IntRange(0, 3).Draw(t, "do"); {
 			case do == 0:
-				cells[i] = Merge(cells[i], cells[rapid.IntRange(0, 2).Draw(t, "from")])
+				cells[i] = mergeAny(cells[i], cells[rapid.IntRange(0, 2).Draw(t, "from")])
 			case do == 1 && i == 0:
 				next, _, dot, err := cells[i].Put(m, Write{Tombstone: true})
 				if err != nil {

@@ -15,8 +15,8 @@ var (
 	n2 = Mint{Actor: actorOf(1), Time: hlc.TimestampAt(200), Now: 200}
 )
 
-func must(t *testing.T) func(next, delta *Cell, dot vclock.Dot, err error) *Cell {
-	return func(next, _ *Cell, _ vclock.Dot, err error) *Cell {
+func must(t *testing.T) func(next *Cell, delta Mergeable, dot vclock.Dot, err error) *Cell {
+	return func(next *Cell, _ Mergeable, _ vclock.Dot, err error) *Cell {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
@@ -49,13 +49,13 @@ func wantWinner(t *testing.T, c *Cell, now int64, want string) {
 func TestIncrementConcurrentWithSet(t *testing.T) {
 	base := must(t)((*Cell)(nil).Put(n1, Write{Value: []byte("5")}))
 	set := must(t)(base.Put(n2, Write{Value: []byte("100")}))
-	wantWinner(t, Merge(incr(t, base, n1, 1, 6), set), 200, "101")
+	wantWinner(t, mergeAny(incr(t, base, n1, 1, 6), set), 200, "101")
 }
 
 func TestIncrementConcurrentWithDeleteSurvivesAlone(t *testing.T) {
 	base := must(t)((*Cell)(nil).Put(n1, Write{Value: []byte("5")}))
 	del := must(t)(base.Put(n2, Write{Tombstone: true}))
-	both := Merge(incr(t, base, n1, 3, 8), del)
+	both := mergeAny(incr(t, base, n1, 3, 8), del)
 	wantWinner(t, both, 200, "3")
 	if got := both.Siblings(200); len(got) != 1 || string(got[0].Value) != "3" {
 		t.Fatalf("siblings %v", got)
@@ -68,13 +68,13 @@ func TestIncrementsExpireWithTheirBase(t *testing.T) {
 	c := incr(t, nil, n1, 1, 1)
 	c = must(t)(c.Put(n1, Write{Value: []byte("1"), Expiry: 1000}))
 	other := incr(t, c, n2, 1, 2)
-	c = Merge(incr(t, c, n1, 1, 2), other)
+	c = mergeAny(incr(t, c, n1, 1, 2), other)
 	wantWinner(t, c, 999, "3")
 	wantWinner(t, c, 1000, "(absent)")
 	late := n1
 	late.Now = 1001
 	again := incr(t, c, late, 1, 1)
-	wantWinner(t, Merge(again, other), 1001, "1")
+	wantWinner(t, mergeAny(again, other), 1001, "1")
 }
 
 // Invariant: deterministic expiry. Dropping an expired version's bytes changes neither digest
@@ -85,7 +85,7 @@ func TestDroppedValue(t *testing.T) {
 	if dropped.Digest() != c.Digest() {
 		t.Fatal("the digest covers the value")
 	}
-	for _, m := range []*Cell{Merge(c, dropped), Merge(dropped, c)} {
+	for _, m := range []*Cell{mergeAny(c, dropped), mergeAny(dropped, c)} {
 		if !bytes.Equal(m.Bytes(), c.Bytes()) {
 			t.Fatal("merge lost the value")
 		}
@@ -196,14 +196,14 @@ func TestDeletedIncrementsStayDeleted(t *testing.T) {
 			wantWinner(t, dead, late, "(absent)")
 			m := n2
 			m.Time, m.Now = hlc.TimestampAt(late), late
-			set := Merge(dead, must(t)((*Cell)(nil).Put(m, Write{Value: []byte("5")})))
+			set := mergeAny(dead, must(t)((*Cell)(nil).Put(m, Write{Value: []byte("5")})))
 			wantWinner(t, set, late, "5")
 			wantWinner(t, incr(t, set, m, 1, 6), late, "6")
 			own := n1
 			own.Now = late
 			wantWinner(t, incr(t, incr(t, set, own, 1, 6), m, 1, 7), late, "7")
-			wantWinner(t, Merge(dead, must(t)((*Cell)(nil).Put(m, Write{Tombstone: true}))), late, "(absent)")
-			wantWinner(t, Merge(dead, incr(t, nil, m, 8, 8)), late, "8")
+			wantWinner(t, mergeAny(dead, must(t)((*Cell)(nil).Put(m, Write{Tombstone: true}))), late, "(absent)")
+			wantWinner(t, mergeAny(dead, incr(t, nil, m, 8, 8)), late, "8")
 		})
 	}
 }
@@ -226,7 +226,7 @@ func TestIncrementAfterHashOfNumbers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if left, ok := Merge(Merge(hash, incr), again).View(5); ok {
+	if left, ok := mergeAny(mergeAny(hash, incr.Cell()), again.Cell()).View(5); ok {
 		t.Fatalf("the key was deleted twice, and has %d fields", left.Len())
 	}
 }

@@ -13,26 +13,26 @@ import (
 // number that a plain read now returns. It fails with [ErrNotInteger] or [ErrOverflow].
 //
 // Unless a live version shows, it first writes one that holds 0.
-func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err error) {
+func (c *Cell) Increment(m Mint, by int64) (next *Cell, delta Mergeable, number int64, err error) {
 	s, ok := c.Winner(m.Now)
 	if !ok {
 		s = Sibling{Version: &Version{}, Value: []byte("0")}
 	}
 	var isNumber bool
 	if number, isNumber = codec.ParseInteger(s.Value); !isNumber {
-		return nil, nil, 0, ErrNotInteger
+		return nil, Mergeable{}, 0, ErrNotInteger
 	}
 	var made *Cell
 	was := c
 	if w, needed := c.baseOfIncrement(m, s, ok); needed {
 		next, d, _, err := c.Put(m, w)
 		if err != nil {
-			return nil, nil, 0, err
+			return nil, Mergeable{}, 0, err
 		}
-		c, made, s.Version = next, d, &d.Versions[0]
+		c, made, s.Version = next, d.cell, &d.Versions[0]
 	}
 	if by > 0 && number > math.MaxInt64-by || by < 0 && number < math.MinInt64-by {
-		return nil, nil, 0, ErrOverflow
+		return nil, Mergeable{}, 0, ErrOverflow
 	}
 	own := c.nextContribution(m, by, s.Version.Dot, was)
 	if own.Expiry, own.Renewed = 0, s.Version.Renewed; own.Renewed != 0 && !s.Version.Dead(m.Now) {
@@ -41,9 +41,9 @@ func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err
 		own.Expiry, own.Renewed = s.Version.Expiry, s.Version.Time
 	}
 	if made != nil {
-		delta = made.withContributions([]Contribution{own})
+		delta = Mergeable{made.withContributions([]Contribution{own})}
 	} else {
-		delta = NewCell(nil, []Contribution{own})
+		delta = Mergeable{NewCell(nil, []Contribution{own})}
 	}
 	return c.mergeContribution(own), delta, number + by, nil
 }

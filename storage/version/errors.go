@@ -12,6 +12,8 @@ var (
 	ErrOverflow = errors.New("increment or decrement would overflow")
 	// ErrBadContext means that a context token is damaged, or belongs to another key.
 	ErrBadContext = errors.New("bad context")
+	// ErrNotMergeable means that a cell has come without its fields or its value, where they were due.
+	ErrNotMergeable = errors.New("the cell is neither whole nor a delta")
 	// ErrCorrupt means that bytes are not a valid encoding.
 	ErrCorrupt = errors.New("corrupt encoding")
 )

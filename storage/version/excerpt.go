@@ -47,10 +47,13 @@ func (c *Cell) OmittedBytes() int {
 	return int(c.Versions[0].length)
 }
 
-// NeedsValue reports whether d cannot be merged into the outline: d neither replaces the string,
+// Merge returns the outline merged with d. If it [Excerpt.NeedsValue], d must have the string's value.
+func (e Excerpt) Merge(d Mergeable) *Cell { return merge(e.cell, d.cell) }
+
+// NeedsValue reports whether a merge of d into the outline needs the value: d neither replaces the string,
 // nor only changes its expiry.
-func (e Excerpt) NeedsValue(d *Cell) bool {
-	if d == nil {
+func (e Excerpt) NeedsValue(d Mergeable) bool {
+	if d.cell == nil {
 		return false
 	}
 	dot := e.Versions[0].Dot

@@ -69,7 +69,7 @@ func TestConcurrentIncrements(t *testing.T) {
 				made.note(countEffect{effectID: effectID{dot, true}, amount: by})
 			}
 			log = append(log, fmt.Sprintf("%v: sets %v to %d, adds %d, gone %v", dot, !exists, sets.amount, by, sets.removes))
-			cells = append(cells, delta, next)
+			cells = append(cells, delta.Cell(), next)
 			*r = countCopy{next, r.history.with(made)}
 			check(*r)
 			reads = append(reads, countRead{field: next.FieldContext(Hash, []byte("n")), history: r.history})
@@ -84,7 +84,7 @@ func TestConcurrentIncrements(t *testing.T) {
 		stored := splitCell{}
 		for range cells {
 			d := cells[rapid.IntRange(0, len(cells)-1).Draw(t, "cell")]
-			whole = Merge(whole, d).State()
+			whole = mergeAny(whole, d).State()
 			if stored.merge(d); !bytes.Equal(stored.whole().Bytes(), whole.Bytes()) || stored.head.Digest() != whole.Digest() {
 				t.Fatalf("%s\ncut it is\n%+v, whole\n%+v", strings.Join(log, "\n"), stored.whole().Collection, whole.Collection)
 			}
@@ -97,7 +97,7 @@ func TestConcurrentIncrements(t *testing.T) {
 func TestIncrementsArriveAfterTheirEnd(t *testing.T) {
 	edit := func(c *Cell, actor int, at hlc.Timestamp, n FieldChange) (next, delta *Cell) {
 		n.Name = []byte("n")
-		next, delta, _, err := c.Edit(Mint{Actor: actorOf(actor), Time: at, Now: 1}, Edit{Kind: Hash, Changes: []FieldChange{n, {Name: []byte("other"), Value: []byte("x")}}})
+		next, delta, _, err := asCells(c.Edit(Mint{Actor: actorOf(actor), Time: at, Now: 1}, Edit{Kind: Hash, Changes: []FieldChange{n, {Name: []byte("other"), Value: []byte("x")}}}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -106,7 +106,7 @@ func TestIncrementsArriveAfterTheirEnd(t *testing.T) {
 	_, added := edit(nil, 0, 1, FieldChange{Add: true, By: 5})
 	_, removed := edit(added, 1, 2, FieldChange{})
 	third, _ := edit(removed, 2, 3, FieldChange{Value: []byte("1")})
-	v, _ := Merge(third, added).View(4)
+	v, _ := mergeAny(third, added).View(4)
 	if n, _ := v.Get([]byte("n")); string(n) != "1" {
 		t.Errorf("the number is %s", n)
 	}
@@ -125,7 +125,7 @@ func TestRemovedCounterIsCollectedByOneOwner(t *testing.T) {
 		}
 	}
 	for round := range 2 {
-		v, _ := Merge(c.WithoutDead(3), c).View(3)
+		v, _ := mergeAny(c.WithoutDead(3), c).View(3)
 		if n, ok := v.Get([]byte("n")); ok {
 			t.Errorf("round %d: the counter is back, with %s", round, n)
 		}
@@ -143,7 +143,7 @@ func editCounters(t *testing.T, c *Cell, from, to int, add bool) (next, delta *C
 	for i := from; i < to; i++ {
 		e.Changes = append(e.Changes, FieldChange{Name: fmt.Appendf(nil, "%01000d", i), Add: add, By: 1})
 	}
-	next, delta, _, err := c.Edit(Mint{Actor: actorOf(0), Time: 1, Now: 1}, e)
+	next, delta, _, err := asCells(c.Edit(Mint{Actor: actorOf(0), Time: 1, Now: 1}, e))
 	if err != nil {
 		t.Fatal(err)
 	}

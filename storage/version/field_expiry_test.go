@@ -46,7 +46,7 @@ func readHash(t *rapid.T, c *Cell, now int64) map[string]fieldState {
 }
 
 func mustEdit(t rapid.TB, c *Cell, m Mint, e Edit) (next, delta *Cell) {
-	next, delta, _, err := c.Edit(m, e)
+	next, delta, _, err := asCells(c.Edit(m, e))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,12 +145,12 @@ func TestFieldExpiryWithoutConcurrency(t *testing.T) {
 					t.Fatalf("%q have expired, and were not removed", left)
 				}
 			case do == 13 && len(sent) > 0:
-				c = Merge(c, sent[w.one("message", len(sent))])
+				c = mergeAny(c, sent[w.one("message", len(sent))])
 			case do == 14 && len(want.fields) > 0:
 				want.expiry = drawExpiry(t, w.now)
 				c, delta = mustEdit(t, c, m, Edit{Kind: Hash, Expires: true, Expiry: want.expiry, Upgraded: w.upgraded})
 			case do == 15:
-				c, delta, _, _ = c.Put(m, Write{Tombstone: true})
+				c, delta, _, _ = asCells(c.Put(m, Write{Tombstone: true}))
 				clear(want.fields)
 			}
 			sent = append(sent, c, delta)
@@ -214,7 +214,7 @@ type modelled struct {
 func (r modelled) merge(other modelled) modelled {
 	writes := maps.Clone(r.writes)
 	maps.Copy(writes, other.writes)
-	return modelled{Merge(r.cell, other.cell).State(), writes}
+	return modelled{mergeAny(r.cell, other.cell).State(), writes}
 }
 
 // with returns the replica after an edit, which the model describes as writes.
@@ -227,7 +227,7 @@ func (r modelled) with(t *rapid.T, m Mint, e Edit, writes ...*fieldWrite) (next,
 	for _, w := range writes {
 		w.dot, next.writes[w] = dot, true
 	}
-	return next, modelled{delta, next.writes}
+	return next, modelled{delta.Cell(), next.writes}
 }
 
 // Whatever arrives, in any order and however often, a field shows the newest write that no other
@@ -365,7 +365,7 @@ func TestConcurrentCounterExpiries(t *testing.T) {
 // concurrent renewal does not bring back increments that were removed.
 func (w *twiceWorld) checkRemoval(before, after *Cell) {
 	for _, late := range append([]*Cell{nil}, w.network...) {
-		kept, freed := Merge(before, late), Merge(after, late)
+		kept, freed := mergeAny(before, late), mergeAny(after, late)
 		if late != nil && kept.HasCounterFields() {
 			continue
 		}

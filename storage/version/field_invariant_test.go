@@ -33,7 +33,7 @@ func (p Projection) of(c *Cell) *Cell {
 	if !c.IsCollection() {
 		return c
 	}
-	return headOf(c).FieldDelta(p.Fields())
+	return headOf(c).FieldDelta(p.Fields()).Cell()
 }
 
 // part returns the delta that a peer gets when it reads one field.
@@ -143,7 +143,7 @@ func (w *fieldWorld) read() {
 	r := fieldRead{kind: rapid.SampledFrom(named).Draw(w.T, "kind"), name: rapid.SampledFrom(someFields).Draw(w.T, "name")}
 	a, b := some(), some()
 	both := w.merge(a, b)
-	r.seen = Merge(a.cell, b.part(r.name).cell).FieldContext(r.kind, []byte(r.name))
+	r.seen = mergeAny(a.cell, b.part(r.name).cell).FieldContext(r.kind, []byte(r.name))
 	r.writes = w.seen(both, r.kind, r.name)
 	w.reads = append(w.reads, r)
 }
@@ -178,7 +178,7 @@ func (w *fieldWorld) expiryOf(d vclock.Dot) int64 {
 }
 
 func (w *fieldWorld) merge(a, b collected) collected {
-	c := collected{Merge(a.cell, b.cell), maps.Clone(a.writes), map[string]map[vclock.Dot]bool{}}
+	c := collected{mergeAny(a.cell, b.cell), maps.Clone(a.writes), map[string]map[vclock.Dot]bool{}}
 	maps.Copy(c.writes, b.writes)
 	for _, from := range [...]collected{a, b} {
 		for f, writes := range from.partly {
@@ -202,7 +202,7 @@ func (w *fieldWorld) write(i int) {
 	var next, delta *Cell
 	var err error
 	if do := rapid.IntRange(0, 9).Draw(w.T, "write"); do < 2 {
-		next, delta, _, err = r.cell.Put(m, Write{Tombstone: do == 0, Value: []byte("x")})
+		next, delta, _, err = asCells(r.cell.Put(m, Write{Tombstone: do == 0, Value: []byte("x")}))
 	} else {
 		e.Replace = do == 2
 		for _, name := range someFields {
@@ -228,7 +228,7 @@ func (w *fieldWorld) write(i int) {
 			}
 		}
 		all = e.Replace || !ok || was.Kind != e.Kind || was.emptiedBy(e.Changes)
-		next, delta, _, err = r.cell.Edit(m, e)
+		next, delta, _, err = asCells(r.cell.Edit(m, e))
 	}
 	if err != nil || w.sets[dot] != nil {
 		w.Fatalf("%v again, %v", dot, err)
@@ -335,16 +335,16 @@ func TestCollectionsMergeLaws(t *testing.T) {
 				t.Fatalf("%s\n%s:\n%v\n%v", strings.Join(w.log, "\n"), law, x, y)
 			}
 		}
-		equal("commutative", Merge(a, b), Merge(b, a))
-		equal("associative", Merge(Merge(a, b), c), Merge(a, Merge(b, c)))
-		equal("idempotent", Merge(a, a), a)
-		equal("absorbing", Merge(Merge(a, b), b), Merge(a, b))
+		equal("commutative", mergeAny(a, b), mergeAny(b, a))
+		equal("associative", mergeAny(mergeAny(a, b), c), mergeAny(a, mergeAny(b, c)))
+		equal("idempotent", mergeAny(a, a), a)
+		equal("absorbing", mergeAny(mergeAny(a, b), b), mergeAny(a, b))
 		d, err := DecodeCell(a.Bytes())
 		if err != nil {
 			t.Fatal(err)
 		}
 		equal("decoded", d, a)
-		equal("decoded, and merged", Merge(d, b), Merge(a, b))
+		equal("decoded, and merged", mergeAny(d, b), mergeAny(a, b))
 		if s := a.Summarize().Cell(); s.Digest() != a.Digest() || s.End() != a.End() {
 			t.Fatalf("%v is stripped to %v, which ends at %d, not %d", a, s, s.End(), a.End())
 		}
@@ -358,7 +358,7 @@ func TestCollectionsMergeLaws(t *testing.T) {
 // addition survives (add wins).
 func TestDeleteSparesUnseenAddition(t *testing.T) {
 	set := func(c *Cell, m Mint, name string) (next, delta *Cell) {
-		next, delta, _, err := c.Edit(m, Edit{Kind: Set, Changes: []FieldChange{{Name: []byte(name), Value: []byte{}}}})
+		next, delta, _, err := asCells(c.Edit(m, Edit{Kind: Set, Changes: []FieldChange{{Name: []byte(name), Value: []byte{}}}}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -371,11 +371,11 @@ func TestDeleteSparesUnseenAddition(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	left, ok := Merge(whole, deleted).View(4)
+	left, ok := mergeAny(whole, deleted.Cell()).View(4)
 	if _, there := left.Get([]byte(missed)); !ok || !there || left.Len() != 1 {
 		t.Fatalf("there is %v with %d members", ok, left.Len())
 	}
-	after, _ := set(Merge(whole, deleted), Mint{Actor: actorOf(0), Time: 5}, "added")
+	after, _ := set(mergeAny(whole, deleted.Cell()), Mint{Actor: actorOf(0), Time: 5}, "added")
 	if left, _ = after.View(6); left.Len() != 2 {
 		t.Fatalf("after another write there are %d members", left.Len())
 	}
@@ -391,8 +391,8 @@ func TestFieldDeltas(t *testing.T) {
 		for _, name := range rapid.SliceOfN(rapid.SampledFrom(someFields), 1, 4).Draw(t, "names") {
 			p.Names = append(p.Names, []byte(name))
 		}
-		both, partly := Merge(a, b), Merge(a, p.of(b))
-		if whole := Merge(partly, b); !bytes.Equal(whole.Bytes(), both.Bytes()) {
+		both, partly := mergeAny(a, b), mergeAny(a, p.of(b))
+		if whole := mergeAny(partly, b); !bytes.Equal(whole.Bytes(), both.Bytes()) {
 			t.Fatalf("%s\nwith the rest it is\n%v, not\n%v", strings.Join(w.log, "\n"), whole, both)
 		}
 		want, _ := both.View(1)

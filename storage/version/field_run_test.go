@@ -38,7 +38,7 @@ func (w *runWorld) edit(i int, m Mint, e Edit, effects ...countEffect) {
 	r := &w.owners[i]
 	e.Kind, e.Upgraded = Hash, true
 	next, delta, dot, err := r.cell.Edit(m, e)
-	if err != nil || delta == nil {
+	if err != nil || delta.Cell() == nil {
 		return
 	}
 	history := r.history.with(nil)
@@ -47,7 +47,7 @@ func (w *runWorld) edit(i int, m Mint, e Edit, effects ...countEffect) {
 		history.note(effect)
 	}
 	w.log = append(w.log, fmt.Sprintf("%v: %+v", dot, e))
-	*r, w.network = countCopy{next, history}, append(w.network, countCopy{delta, history})
+	*r, w.network = countCopy{next, history}, append(w.network, countCopy{delta.Cell(), history})
 }
 
 func (w *runWorld) write(i int) {
@@ -164,7 +164,7 @@ func TestSweepSparesOldCounters(t *testing.T) {
 	c = sweepAll(t, other.WithoutDead(3), 3)
 	c = editedBy(t, c, 0, 4, Edit{Changes: []FieldChange{adds("n", 1)}, Upgraded: true})
 	c = sweepAll(t, editedBy(t, c, 0, 5, removal), 6)
-	if got := valueAt(Merge(c, other), "n", 7); got != "" {
+	if got := valueAt(mergeAny(c, other), "n", 7); got != "" {
 		t.Errorf("the counter is back, with %s", got)
 	}
 }

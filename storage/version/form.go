@@ -10,6 +10,22 @@ import "slices"
 // cell lets a form's type embed a Cell, and so have its methods, in a field that other packages cannot set.
 type cell = Cell
 
+// Mergeable is a whole cell or a delta. Only these are replicated: a merge takes what another form leaves
+// out for removed.
+type Mergeable struct{ *cell }
+
+// AsMergeable returns the cell as an argument of [Merge]. ok is false for a head, an excerpt, and the
+// summary of a collection. The summary of a string merges like its whole cell, and nil is mergeable too.
+func (c *Cell) AsMergeable() (_ Mergeable, ok bool) {
+	if c.IsExcerpt() || c.IsCollection() && c.rowSet > 0 {
+		return Mergeable{}, false
+	}
+	return Mergeable{c}, true
+}
+
+// Cell returns the whole cell or the delta as a cell of any form.
+func (m Mergeable) Cell() *Cell { return m.cell }
+
 // Head is a large collection without its fields, except those that were loaded into it (head.go).
 type Head struct{ *cell }
 

@@ -37,15 +37,15 @@ func FuzzDecodeCell(f *testing.F) {
 			return
 		}
 		if c.IsCollection() && c.rowSet > 0 {
-			Merge(c.Summarize().Cell(), h) // of a head that comes from elsewhere, nothing else is asked
+			mergeAny(c.Summarize().Cell(), h) // of a head that comes from elsewhere, nothing else is asked
 			return
 		}
 		again, err := DecodeCell(c.withContributions(c.Contributions).Bytes())
 		if err != nil {
 			t.Fatal(err)
 		}
-		merged := Merge(again, c)
-		if !bytes.Equal(merged.Bytes(), Merge(c, again).Bytes()) {
+		merged := mergeAny(again, c)
+		if !bytes.Equal(merged.Bytes(), mergeAny(c, again).Bytes()) {
 			t.Fatal("merge is not commutative")
 		}
 		c.Context()

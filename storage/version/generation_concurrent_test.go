@@ -36,14 +36,14 @@ func TestIncrementsOfEarlierGeneration(t *testing.T) {
 		c[i] = editedBy(t, nil, i, 1_000, Edit{Changes: []FieldChange{adds("n", 100)}, Expires: true, Expiry: 60_000})
 		c[i] = editedBy(t, c[i], i, 100_000, Edit{Changes: []FieldChange{adds("n", 1)}, Expires: true, Expiry: 160_000})
 	}
-	if got := valueAt(Merge(c[0], c[1]), "n", 100_002); got != "2" {
+	if got := valueAt(mergeAny(c[0], c[1]), "n", 100_002); got != "2" {
 		t.Errorf("both have counted 1 in this life: %s", got)
 	}
 
 	first := editedBy(t, nil, 0, 1_000, Edit{Changes: []FieldChange{{Name: []byte("n"), Value: []byte("0")}}, Expires: true, Expiry: 60_000})
 	a := editedBy(t, first, 0, 2_000, Edit{Changes: []FieldChange{adds("n", 5)}})
 	b := editedBy(t, first, 1, 100_000, Edit{Changes: []FieldChange{{Name: []byte("n"), Value: []byte("10")}}})
-	a = Merge(a, b)
+	a = mergeAny(a, b)
 	if was, is := valueAt(a, "n", 100_001), valueAt(editedBy(t, a, 0, 100_002, Edit{Changes: []FieldChange{adds("n", 1)}}), "n", 100_003); was != "10" || is != "11" {
 		t.Errorf("%s + 1 = %s", was, is)
 	}
@@ -81,7 +81,7 @@ func TestDeleteOfSeenCounts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		next := Merge(later, deletion)
+		next := mergeAny(later, deletion.Cell())
 		v, _ := next.View(5)
 		got := map[string]string{}
 		for name, value := range v.All() {
@@ -103,7 +103,7 @@ func TestReplacedWholeAndSplit(t *testing.T) {
 		t.Fatal(err)
 	}
 	head, _ := first.Split(2)
-	if whole, cut := Merge(first, delta), Merge(head.Cell(), delta); !bytes.Equal(whole.Bytes(), cut.Bytes()) {
+	if whole, cut := mergeAny(first, delta.Cell()), mergeAny(head.Cell(), delta.Cell()); !bytes.Equal(whole.Bytes(), cut.Bytes()) {
 		t.Errorf("whole it becomes\n%x, cut\n%x", whole.Bytes(), cut.Bytes())
 	}
 }
@@ -113,7 +113,7 @@ func TestReplacedWholeAndSplit(t *testing.T) {
 func TestConcurrentGenerationsAreUnified(t *testing.T) {
 	c := editedBy(t, nil, 0, 1_000, Edit{Changes: []FieldChange{adds("n", 1)}, Expires: true, Expiry: 60_000})
 	one := []FieldChange{{Name: []byte("f"), Value: []byte("x")}}
-	c = Merge(editedBy(t, c, 0, 61_000, Edit{Changes: one}), editedBy(t, c, 1, 62_000, Edit{Changes: one}))
+	c = mergeAny(editedBy(t, c, 0, 61_000, Edit{Changes: one}), editedBy(t, c, 1, 62_000, Edit{Changes: one}))
 	if c.CanSplit() {
 		t.Fatal("there is one life: nothing was tested")
 	}
@@ -134,7 +134,7 @@ func TestDeleteOfCountsElsewhere(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, c := range []*Cell{Merge(next, more), Merge(more, deletion)} {
+		for _, c := range []*Cell{mergeAny(next, more), mergeAny(more, deletion.Cell())} {
 			if v, ok := c.View(5); ok {
 				b, _ := v.Get([]byte("n"))
 				t.Errorf("at %s: deleted, there are %d fields again: n=%s", name, v.Len(), b)
@@ -211,10 +211,10 @@ func TestWritesAfterAnUnknownEnd(t *testing.T) {
 		}
 	}
 	other := edit(base, 2, later, set("b"))
-	show("alone", Merge(one, other), "b")
-	show("A: HSET on the side that knows", Merge(edit(one, 1, later+100, set("a")), other), "b")
-	both := Merge(one, other) // shows b
+	show("alone", mergeAny(one, other), "b")
+	show("A: HSET on the side that knows", mergeAny(edit(one, 1, later+100, set("a")), other), "b")
+	both := mergeAny(one, other) // shows b
 	gone := edit(both, 1, later+1000, Edit{Changes: []FieldChange{{Name: []byte("b")}}})
-	show("B: HDEL of the last field", Merge(gone, edit(other, 2, later+900, set("c"))), "c")
-	show("B: later than the HDEL", Merge(gone, edit(other, 2, later+1100, set("c"))), "c")
+	show("B: HDEL of the last field", mergeAny(gone, edit(other, 2, later+900, set("c"))), "c")
+	show("B: later than the HDEL", mergeAny(gone, edit(other, 2, later+1100, set("c"))), "c")
 }

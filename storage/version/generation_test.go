@@ -58,12 +58,12 @@ func (m *expiring) edit(r *expiringCopy, e Edit) {
 	}
 	r.cell, m.written[dot] = next, m.now
 	m.log = append(m.log, fmt.Sprintf("at %d %v writes %+v", m.now, dot, e))
-	m.network = append(m.network, delta)
+	m.network = append(m.network, delta.Cell())
 }
 
 // take merges what arrives, or what another replica has.
 func (m *expiring) take(r *expiringCopy, c *Cell) {
-	r.cell = Merge(r.cell, c)
+	r.cell = mergeAny(r.cell, c)
 	if c != nil {
 		r.time.Observe(c.Versions[0].Time)
 	}
@@ -199,7 +199,7 @@ func TestMoreTimeIsNotForgotten(t *testing.T) {
 func TestLateWritesOutliveTheEnd(t *testing.T) {
 	edit := func(c *Cell, i int, now int64, e Edit) (next, delta *Cell) {
 		e.Kind = Hash
-		next, delta, _, err := c.Edit(Mint{Actor: actorOf(i), Time: hlc.TimestampAt(now), Now: now}, e)
+		next, delta, _, err := asCells(c.Edit(Mint{Actor: actorOf(i), Time: hlc.TimestampAt(now), Now: now}, e))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -210,7 +210,7 @@ func TestLateWritesOutliveTheEnd(t *testing.T) {
 	_, expires := edit(c, 1, 2000, Edit{Expires: true, Expiry: 3000})
 	late, _ := edit(c, 2, 3000+2*expiryMargin, Edit{Changes: field("late")})
 	now := int64(3000 + 3*expiryMargin)
-	for _, all := range []*Cell{Merge(late, expires), Merge(expires, late)} {
+	for _, all := range []*Cell{mergeAny(late, expires), mergeAny(expires, late)} {
 		v, ok := all.View(now)
 		if _, there := v.Get([]byte("late")); !ok || !there || v.Len() != 1 || v.Expiry() != 0 || all.End() != Forever {
 			t.Fatalf("there are %d fields, until %d, %d", v.Len(), v.Expiry(), all.End())
@@ -305,7 +305,7 @@ func TestDeleteLeavesTheEnd(t *testing.T) {
 			write(known, 2, first+2, Edit{Changes: set("b"), Expires: true, Expiry: second}), 1, second,
 		},
 	} {
-		all := Merge(test.one, test.other)
+		all := mergeAny(test.one, test.other)
 		now := max(4000, test.other.Versions[0].Time.Millis())
 		if v, ok := all.View(now); !ok || v.Len() != test.fields || v.Expiry() != test.end {
 			t.Errorf("%s: there are %d fields, until %d", name, v.Len(), v.Expiry())
@@ -329,7 +329,7 @@ func TestGenerationEnd(t *testing.T) {
 				c, _, _, _ = c.Edit(m, Edit{Kind: Hash, Changes: changes, Expires: end < 10, Expiry: end})
 				m.Now, m.Time = m.Now+1, m.Time+10
 			}
-			all = Merge(all, c)
+			all = mergeAny(all, c)
 		}
 		for now := range int64(15) {
 			if _, ok := all.View(now); ok != (now < all.End()) {
@@ -363,7 +363,7 @@ func TestSplitCollectionsExpire(t *testing.T) {
 		now := int64(1)
 		for range random.IntN(40) {
 			d := m.network[random.IntN(len(m.network))]
-			whole = Merge(whole, d).State()
+			whole = mergeAny(whole, d).State()
 			stored.merge(d)
 			now = max(now, d.Versions[0].Time.Millis()) + int64(random.IntN(3))
 			if !bytes.Equal(stored.whole().Bytes(), whole.Bytes()) || stored.head.Digest() != whole.Digest() {

@@ -74,7 +74,7 @@ func TestGolden(t *testing.T) {
 			case "hgetall":
 				return describeHash(cells[node], clock)
 			case "exchange":
-				both := Merge(cells[from], cells[node])
+				both := mergeAny(cells[from], cells[node])
 				cells[from], cells[node] = both, both
 				return "ok"
 			case "read":

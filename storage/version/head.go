@@ -24,8 +24,8 @@ func (c *Cell) HasRowSet(rowSet uint32) bool { return c.IsHead() && c.rowSet == 
 func (h Head) Whole() *Cell { return h.Join(h.Loaded()) }
 
 // FieldDelta returns a delta with the head's state of the given sorted fields, and of its
-// loaded fields. Unlike a head, it can be merged.
-func (h Head) FieldDelta(fields []Field) *Cell {
+// loaded fields.
+func (h Head) FieldDelta(fields []Field) Mergeable {
 	for i, f := range fields {
 		fields[i] = f.blank()
 		if known := h.LookupField(&f); known != nil {

@@ -34,7 +34,7 @@ func (l *splitList) give(d *Cell) *Cell {
 		slices.Reverse(right)
 		head = headOf(head).WithEnd(0, left).WithEnd(1, right).Cell()
 	}
-	names, all := headOf(head).FieldsToMerge(d)
+	names, all := headOf(head).FieldsToMerge(mergeableOf(d))
 	if all {
 		return headOf(head).Join(l.rows)
 	}
@@ -105,8 +105,8 @@ func TestEndsOfLists(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				l.take(Merge(l.give(delta), delta).State())
-				whole, other = Merge(whole, delta), next
+				l.take(mergeAny(l.give(delta.Cell()), delta.Cell()).State())
+				whole, other = mergeAny(whole, delta.Cell()), next
 				continue
 			case step == 1 && v.Len() > 0:
 				name, _ := v.At(rapid.IntRange(0, v.Len()-1).Draw(t, "at"))
@@ -131,11 +131,11 @@ func TestEndsOfLists(t *testing.T) {
 			}
 			if e.Push != nil && e.Push.Pivot == nil { // the head alone makes the same of it
 				_, its, _, err := l.give(nil).Edit(m, e)
-				if again := elements(Merge(whole, its)); err != nil || !slices.Equal(again, elements(next)) {
+				if again := elements(mergeAny(whole, its.Cell())); err != nil || !slices.Equal(again, elements(next)) {
 					t.Fatalf("step %d: after a push to the head it is %q, %v, and should be %q", i, again, err, elements(next))
 				}
 			}
-			l.take(Merge(l.give(delta), delta).State())
+			l.take(mergeAny(l.give(delta.Cell()), delta.Cell()).State())
 			whole = next
 		}
 		checkEnds(t, l.head, whole)
@@ -216,7 +216,7 @@ func TestEndsOfListThatIsSortedSet(t *testing.T) {
 	t.Parallel()
 	set, _, _, _ := (*Cell)(nil).Edit(Mint{Actor: actorOf(0), Time: 1}, Edit{Kind: SortedSet, Changes: []FieldChange{{Name: []byte("m"), Value: []byte("1")}}})
 	list, _, _, _ := (*Cell)(nil).Edit(Mint{Actor: actorOf(1), Time: 2}, Edit{Kind: List, Push: &Push{Values: make([][]byte, 3)}})
-	head, fields := Merge(set, list).Split(2)
+	head, fields := mergeAny(set, list).Split(2)
 	from, to := head.WithFirstPosition(head.AppendScorePosition(nil, &fields[3])).VisiblePositions()
 	if first := fields[0].Name; bytes.Compare(first, from) < 0 || bytes.Compare(first, to) >= 0 {
 		t.Errorf("the element %x lies outside of %x to %x", first, from, to)

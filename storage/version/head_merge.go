@@ -14,8 +14,8 @@ import (
 // FieldsToMerge returns the fields that must be loaded into the head before d is merged. If all
 // is true, the head must be joined with all of its fields instead. The caller must not modify
 // the result.
-func (h Head) FieldsToMerge(d *Cell) (fields []Field, all bool) {
-	if d == nil {
+func (h Head) FieldsToMerge(d Mergeable) (fields []Field, all bool) {
+	if d.cell == nil {
 		return nil, false
 	}
 	if h.mergesByName(d) {
@@ -27,13 +27,13 @@ func (h Head) FieldsToMerge(d *Cell) (fields []Field, all bool) {
 // mergesByName reports the common case in which a merge needs exactly the fields that d names:
 // d is one write that does not touch the expiry, and the head has another single version and no
 // per-field state.
-func (h Head) mergesByName(d *Cell) bool {
+func (h Head) mergesByName(d Mergeable) bool {
 	return len(h.Fields)+len(h.Missing) == 0 && len(h.Versions) == 1 && d.isOneWrite() && d.Versions[0].Dot != h.Versions[0].Dot &&
 		len(d.Fields) > 0 && d.Fields[0].Name[0] != 0
 }
 
-// fieldsToMergeSlow is FieldsToMerge for any two cells.
-func (h Head) fieldsToMergeSlow(d *Cell) (fields []Field, all bool) {
+// fieldsToMergeSlow is FieldsToMerge for any head and any d.
+func (h Head) fieldsToMergeSlow(d Mergeable) (fields []Field, all bool) {
 	mine, theirs := h.observed(), d.observed()
 	if h.isCoveredBy(theirs) {
 		return nil, h.counters > 0 // d has, or has removed, every field of the head
@@ -46,7 +46,7 @@ func (h Head) fieldsToMergeSlow(d *Cell) (fields []Field, all bool) {
 // generationWith returns the merged expiry field of the head and d, and its Begin. known is
 // true if the generation stays the same, or a new one hides all fields. Otherwise it takes all
 // fields to tell which are visible.
-func (h Head) generationWith(d *Cell, mine, theirs vclock.DotSet) (expiry []Field, begin hlc.Timestamp, known bool) {
+func (h Head) generationWith(d Mergeable, mine, theirs vclock.DotSet) (expiry []Field, begin hlc.Timestamp, known bool) {
 	expiry = mergeFields(h.expiries(), d.expiries(), mine, theirs, mine.Union(theirs))
 	if len(expiry) > 0 {
 		if begin, known = beginOf(&expiry[0]); !known {
@@ -61,7 +61,7 @@ func (h Head) generationWith(d *Cell, mine, theirs vclock.DotSet) (expiry []Fiel
 // touchedFields returns the fields that a merge with d may change: d's own fields, and blanks
 // for the fields of the head that d may have removed, because their Past overlaps theirs, the
 // dots that d has observed.
-func (h Head) touchedFields(d *Cell, theirs vclock.DotSet) []Field {
+func (h Head) touchedFields(d Mergeable, theirs vclock.DotSet) []Field {
 	var known []Field
 	for i := range h.Fields {
 		if f := &h.Fields[i]; f.Past.Overlaps(theirs) && f.Name[0] != 0 && !f.standsForSpilled() {
@@ -72,8 +72,15 @@ func (h Head) touchedFields(d *Cell, theirs vclock.DotSet) []Field {
 	return sorted.Union(fields, known, compareFields, func(f, _ Field) Field { return f })
 }
 
-// mergeIntoHead is Merge for a head into which the FieldsToMerge are loaded.
-func (h Head) mergeIntoHead(d *Cell) *Cell {
+// Merge returns the head merged with d. The [Head.FieldsToMerge] must be loaded. The result is the head of
+// what [Merge] makes of the whole cell, or that whole cell if none of the head's rows are left.
+func (h Head) Merge(d Mergeable) *Cell {
+	switch {
+	case d.cell == nil:
+		return h.cell
+	case d.NumFields() >= manyFields && d.Supersedes(h.cell):
+		return d.cell
+	}
 	if next, ok := h.applyNextEditToHead(d); ok {
 		return next
 	}

@@ -45,9 +45,9 @@ func TestPagedMergeReadsAsMergeDoes(t *testing.T) {
 					stored.merge(message())
 				}
 				rows := &Cell{Collection: &Collection{Fields: Sorted(slices.Collect(maps.Values(stored.fields)))}}
-				c, whole = Copy{stored.head, rows.walkOwnFields}, Merge(whole, stored.whole()).State()
+				c, whole = Copy{stored.head, rows.walkOwnFields}, mergeAny(whole, stored.whole()).State()
 			} else {
-				whole = Merge(whole, c.Cell).State()
+				whole = mergeAny(whole, c.Cell).State()
 			}
 			if c.Cell != nil {
 				copies = append(copies, c)

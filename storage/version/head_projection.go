@@ -80,7 +80,7 @@ func (p Projection) IsWhole() bool {
 }
 
 // AffectedBy reports whether merging writes may change what p selects.
-func (p Projection) AffectedBy(writes *Cell) bool {
+func (p Projection) AffectedBy(writes Mergeable) bool {
 	return len(p.Names) == 0 || !writes.isDelta() || slices.ContainsFunc(writes.Fields, func(f Field) bool {
 		return f.Name[0] == 0 || slices.ContainsFunc(p.Names, func(name []byte) bool { return bytes.Equal(name, f.Name[1:]) })
 	})

@@ -82,8 +82,8 @@ func (w *twiceWorld) write(i int) {
 				}
 			}
 		}
-		next, delta, _, err = r.whole.Put(m, put)
-		cutNext, cutDelta, _, cutErr = r.ready(Projection{Head: true}, w.now, nil, put.Context).Put(m, put)
+		next, delta, _, err = asCells(r.whole.Put(m, put))
+		cutNext, cutDelta, _, cutErr = asCells(r.ready(Projection{Head: true}, w.now, nil, put.Context).Put(m, put))
 		w.log = append(w.log, fmt.Sprintf("%d at %d: put %+v", i, w.now, put))
 	} else {
 		e := Edit{Kind: named[w.one("kind", len(named))], Replace: do == 2}
@@ -118,8 +118,8 @@ func (w *twiceWorld) write(i int) {
 		}
 		w.upgraded = w.upgraded || w.one("upgrade", 3) == 0
 		e.Upgraded, e.ExpiryIsFinal = w.upgraded, !e.OnlyExpired && w.one("final", 2) == 0
-		next, delta, _, err = r.whole.Edit(m, e)
-		cutNext, cutDelta, _, cutErr = r.ready(p, w.now, &e, nil).Edit(m, e)
+		next, delta, _, err = asCells(r.whole.Edit(m, e))
+		cutNext, cutDelta, _, cutErr = asCells(r.ready(p, w.now, &e, nil).Edit(m, e))
 		w.log = append(w.log, fmt.Sprintf("%d at %d: %+v", i, w.now, e))
 		if e.OnlyExpired {
 			w.checkRemoval(r.whole, next)
@@ -129,7 +129,7 @@ func (w *twiceWorld) write(i int) {
 		w.fail("%v, %v", err, cutErr)
 	}
 	if delta == next { // it is the whole cell
-		if again := Merge(r.whole, cutDelta); !bytes.Equal(again.Bytes(), next.Bytes()) {
+		if again := mergeAny(r.whole, cutDelta); !bytes.Equal(again.Bytes(), next.Bytes()) {
 			w.fail("the write makes\n%+v %+v, not\n%+v %+v", again, again.Collection, next, next.Collection)
 		}
 		if w.one("sent", 2) == 0 {
@@ -196,8 +196,8 @@ func (w *twiceWorld) read() {
 		return
 	}
 	p := Projection{Kind: v.Kind, Names: [][]byte{[]byte(rapid.SampledFrom(someFields).Draw(w.T, "name"))}}
-	read := Merge(a.reader(p, w.now), p.of(b.reader(p, w.now)))
-	both := Merge(a.whole, b.whole)
+	read := mergeAny(a.reader(p, w.now), p.of(b.reader(p, w.now)))
+	both := mergeAny(a.whole, b.whole)
 	want, _ := both.View(w.now)
 	got, _ := read.View(w.now)
 	if want.Kind == v.Kind && got.Kind == v.Kind {
@@ -207,8 +207,8 @@ func (w *twiceWorld) read() {
 			w.fail("%d reads %q in %q, %v, should be %q, %v\n%+v %+v\n%+v %+v", w.now, y, p.Names[0], exists, x, found, a.whole, a.whole.Collection, b.whole, b.whole.Collection)
 		}
 	}
-	if sent := p.of(read); !bytes.Equal(Merge(both, sent).Bytes(), both.Bytes()) {
-		w.fail("a repair changes\n%+v %+v to\n%+v %+v", both, both.Collection, Merge(both, sent), Merge(both, sent).Collection)
+	if sent := p.of(read); !bytes.Equal(mergeAny(both, sent).Bytes(), both.Bytes()) {
+		w.fail("a repair changes\n%+v %+v to\n%+v %+v", both, both.Collection, mergeAny(both, sent), mergeAny(both, sent).Collection)
 	}
 }
 
@@ -225,7 +225,7 @@ func TestSplitMatchesWhole(t *testing.T) {
 				n := w.one("message", len(w.network))
 				d := w.network[n]
 				w.log = append(w.log, fmt.Sprintf("%d gets %d", i, n))
-				w.replicas[i].whole = Merge(w.replicas[i].whole, d).State()
+				w.replicas[i].whole = mergeAny(w.replicas[i].whole, d).State()
 				w.replicas[i].cut.merge(d)
 				w.check(&w.replicas[i])
 			case do == 9:
@@ -236,7 +236,7 @@ func TestSplitMatchesWhole(t *testing.T) {
 			case do == 10 && len(w.network) > 1 && w.one("later", 2) == 0:
 				a, b := w.one("message", len(w.network)), w.one("message", len(w.network))
 				w.log = append(w.log, fmt.Sprintf("%d and %d go together as %d", a, b, len(w.network)))
-				w.network = append(w.network, Merge(w.network[a], w.network[b]))
+				w.network = append(w.network, mergeAny(w.network[a], w.network[b]))
 			case do == 10:
 				w.now += int64(1+w.one("later", 3)) * 7_000
 			case do == 11:

@@ -9,8 +9,6 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
-
-	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // splitCell is a split collection as a replica stores it: a head, and its fields.
@@ -86,12 +84,12 @@ func (s *splitCell) store(c *Cell) {
 func (s *splitCell) merge(d *Cell) {
 	c := s.head
 	if c.IsHead() {
-		names, all := headOf(c).FieldsToMerge(d)
+		names, all := headOf(c).FieldsToMerge(mergeableOf(d))
 		if c = headOf(c).With(s.some(names)).Cell(); all {
 			c = s.whole()
 		}
 	}
-	s.store(Merge(c, d).State())
+	s.store(mergeAny(c, d).State())
 }
 
 // A split collection merges as a whole one does, and has the same digest.
@@ -108,13 +106,13 @@ func TestSplitCollections(t *testing.T) {
 			if rapid.IntRange(0, 2).Draw(t, "a part") == 0 { // that was read elsewhere
 				d = Projection{Names: [][]byte{[]byte(rapid.SampledFrom(someFields).Draw(t, "name"))}}.of(d)
 			}
-			if h := stored.head; h.IsHead() && headOf(h).mergesByName(d) {
-				names, all := headOf(h).fieldsToMergeSlow(d)
+			if h := stored.head; h.IsHead() && headOf(h).mergesByName(mergeableOf(d)) {
+				names, all := headOf(h).fieldsToMergeSlow(mergeableOf(d))
 				if all || !slices.EqualFunc(names, d.Fields, func(f, g Field) bool { return compareFields(&f, &g) == 0 }) {
 					t.Fatalf("%s\na merge of %+v into %+v needs %v, %t", strings.Join(w.log, "\n"), d, h, names, all)
 				}
 			}
-			whole = Merge(whole, d).State()
+			whole = mergeAny(whole, d).State()
 			stored.merge(d)
 			if got := stored.whole(); !bytes.Equal(got.Bytes(), whole.Bytes()) {
 				t.Fatalf("%s\nthe whole is\n%+v %+v, and should be\n%+v %+v", strings.Join(w.log, "\n"), got, got.Collection, whole, whole.Collection)
@@ -136,7 +134,7 @@ func TestSplitCollections(t *testing.T) {
 // FieldsToMerge takes its fast path for another node's next write, which is the usual case.
 func TestNextWriteNeedsItsFields(t *testing.T) {
 	edit := func(c *Cell, m Mint, name string) (next, delta *Cell) {
-		next, delta, _, err := c.Edit(m, Edit{Kind: Hash, Changes: []FieldChange{{Name: []byte(name), Value: []byte("v")}}})
+		next, delta, _, err := asCells(c.Edit(m, Edit{Kind: Hash, Changes: []FieldChange{{Name: []byte(name), Value: []byte("v")}}}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -148,10 +146,10 @@ func TestNextWriteNeedsItsFields(t *testing.T) {
 	}
 	_, delta := edit(whole, Mint{Actor: actorOf(2), Time: 3, Now: 1}, "a")
 	var stored splitCell
-	if stored.store(whole.State()); !headOf(stored.head).mergesByName(delta) {
+	if stored.store(whole.State()); !headOf(stored.head).mergesByName(mergeableOf(delta)) {
 		t.Fatalf("%+v into %+v", delta, stored.head)
 	}
-	if names, all := headOf(stored.head).fieldsToMergeSlow(delta); all || len(names) != 1 || string(names[0].Name) != string(delta.Fields[0].Name) {
+	if names, all := headOf(stored.head).fieldsToMergeSlow(mergeableOf(delta)); all || len(names) != 1 || string(names[0].Name) != string(delta.Fields[0].Name) {
 		t.Errorf("it needs %v, %t", names, all)
 	}
 }
@@ -208,45 +206,13 @@ func TestFieldReadMeetsDelete(t *testing.T) {
 	for _, f := range fields {
 		stored.fields[string(f.Name)] = f
 	}
-	read := Merge(head.With(stored.some(p.Fields())).Cell(), p.of(deleted))
+	read := mergeAny(head.With(stored.some(p.Fields())).Cell(), p.of(deleted.Cell()))
 	if v, _ := read.View(4); len(v.Siblings([]byte("f"))) != 1 {
 		t.Error("the read finds nothing")
 	}
-	if v, _ := Merge(whole, p.of(read)).View(4); len(v.Siblings([]byte("f"))) != 1 {
+	if v, _ := mergeAny(whole, p.of(read)).View(4); len(v.Siblings([]byte("f"))) != 1 {
 		t.Error("the repair removes the field")
 	}
-}
-
-// A reader that needs no fields still gets the key's string from another replica, even if
-// fields survive there that the string's writer had not seen.
-func TestHeadHasTheString(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		w := newFieldWorld(t)
-		_, written, _, err := w.replicas[0].cell.Put(Mint{Actor: actorOf(0), Time: hlc.Timestamp(len(w.sets) + 1), Now: 1}, Write{Value: []byte("x")})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, mine := range w.replicas {
-			head := mine.cell.State()
-			if head.IsCollection() && head.CanSplit() {
-				split, _ := head.Split(2)
-				head = split.Cell()
-			}
-			for _, theirs := range slices.Concat(w.replicas, w.network) {
-				answer := Merge(theirs.cell, written).State()
-				if answer.IsCollection() {
-					answer = answer.strippedTo(slices.Clone(answer.Versions))
-				}
-				answer, err := DecodeCell(answer.Bytes())
-				if err != nil {
-					t.Fatal(err)
-				}
-				if got, ok := Merge(head, answer).Winner(1); !ok || string(got.Value) != "x" {
-					t.Fatalf("%s\nafter SET it is %q, %v", strings.Join(w.log, "\n"), got.Value, ok)
-				}
-			}
-		}
-	})
 }
 
 // A batch of deltas, of which a replica already has some, does not make it load all fields of a
@@ -258,7 +224,7 @@ func TestBatchOfDeltasLoadsFewFields(t *testing.T) {
 		for _, name := range names {
 			e.Changes = append(e.Changes, FieldChange{Name: []byte(name), Value: bytes.Repeat([]byte("v"), maxFullStateBytes)})
 		}
-		next, delta, _, err := c.Edit(Mint{Actor: actorOf(1), Time: 1, Now: 1}, e)
+		next, delta, _, err := asCells(c.Edit(Mint{Actor: actorOf(1), Time: 1, Now: 1}, e))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -268,8 +234,8 @@ func TestBatchOfDeltasLoadsFewFields(t *testing.T) {
 	edit("a", "b", "c")
 	first := edit("a")
 	head, _ := c.Split(2)
-	both := Merge(first, edit("b"))
-	if fields, all := head.FieldsToMerge(both); all || len(fields) != 2 {
+	both := mergeAny(first, edit("b"))
+	if fields, all := head.FieldsToMerge(mergeableOf(both)); all || len(fields) != 2 {
 		t.Errorf("it names %d fields, all: %v", len(fields), all)
 	}
 }

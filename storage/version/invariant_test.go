@@ -58,7 +58,7 @@ func (w *world) step(t *rapid.T) {
 	switch rapid.IntRange(0, 4).Draw(t, "do") {
 	case 0, 1:
 		j := rapid.IntRange(0, len(w.replicas)-1).Draw(t, "from")
-		w.replicas[i] = Merge(w.replicas[i], w.replicas[j])
+		w.replicas[i] = mergeAny(w.replicas[i], w.replicas[j])
 	case 2:
 		w.put(t, i, Write{Value: []byte{byte(len(w.model))}})
 	case 3:
@@ -82,7 +82,7 @@ func (w *world) put(t *rapid.T, i int, wr Write) {
 	if _, used := w.model[dot]; used {
 		t.Fatalf("dot %v was minted twice", dot)
 	}
-	if got := Merge(w.replicas[i], delta); !bytes.Equal(got.Bytes(), next.Bytes()) {
+	if got := mergeAny(w.replicas[i], delta.Cell()); !bytes.Equal(got.Bytes(), next.Bytes()) {
 		t.Fatalf("the delta does not carry the write")
 	}
 	w.model[dot] = w.seen(x)
@@ -102,10 +102,10 @@ func TestMergeLaws(t *testing.T) {
 				t.Fatalf("%s: %v != %v", law, x, y)
 			}
 		}
-		equal("commutative", Merge(a, b), Merge(b, a))
-		equal("associative", Merge(Merge(a, b), c), Merge(a, Merge(b, c)))
-		equal("idempotent", Merge(a, a), a)
-		equal("absorbing", Merge(Merge(a, b), b), Merge(a, b))
+		equal("commutative", mergeAny(a, b), mergeAny(b, a))
+		equal("associative", mergeAny(mergeAny(a, b), c), mergeAny(a, mergeAny(b, c)))
+		equal("idempotent", mergeAny(a, a), a)
+		equal("absorbing", mergeAny(mergeAny(a, b), b), mergeAny(a, b))
 	})
 }
 
@@ -116,7 +116,7 @@ func TestMergeKeepsWhatNobodyReplaced(t *testing.T) {
 		w := newWorld(t)
 		var all *Cell
 		for _, c := range w.replicas {
-			all = Merge(all, c)
+			all = mergeAny(all, c)
 		}
 		want := map[vclock.Dot]bool{}
 		for d := range w.model {
@@ -151,12 +151,12 @@ func TestContextIsExact(t *testing.T) {
 	empty := Context{}
 	c1, _, _, _ := (*Cell)(nil).Put(m, Write{Value: []byte("1"), Context: &empty})
 	_, two, _, _ := c1.Put(m, Write{Value: []byte("2"), Context: &empty})
-	c2 := Merge(c1, two)
+	c2 := mergeAny(c1, two.Cell())
 	_, three, _, _ := c2.Put(m, Write{Value: []byte("3"), Context: &empty})
-	lagging := Merge(c1, three)
+	lagging := mergeAny(c1, three.Cell())
 	x := lagging.Context()
 	_, four, _, _ := lagging.Put(Mint{Actor: actorOf(1), Time: 2}, Write{Value: []byte("4"), Context: &x})
-	got := Merge(Merge(c2, three), four).Siblings(0)
+	got := mergeAny(mergeAny(c2, three.Cell()), four.Cell()).Siblings(0)
 	if len(got) != 2 || string(got[0].Value) != "2" || string(got[1].Value) != "4" {
 		t.Fatalf("siblings %v", got)
 	}
@@ -204,7 +204,7 @@ func TestDotsNeverRepeatUnderTruncation(t *testing.T) {
 		for range rapid.IntRange(1, 100).Draw(t, "steps") {
 			i := rapid.IntRange(0, actors-1).Draw(t, "at")
 			if rapid.Bool().Draw(t, "merge") {
-				cells[i] = Merge(cells[i], cells[rapid.IntRange(0, actors-1).Draw(t, "from")])
+				cells[i] = mergeAny(cells[i], cells[rapid.IntRange(0, actors-1).Draw(t, "from")])
 				sank = sank || cells[i].Highest(actorOf(i)) < rows[i].Counter
 				continue
 			}
@@ -250,7 +250,7 @@ func TestWholeClocks(t *testing.T) {
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			i := rapid.IntRange(0, actors-1).Draw(t, "at")
 			if from := rapid.IntRange(0, 2*actors-1).Draw(t, "from"); from < actors {
-				cells[i] = Merge(cells[i], cells[from])
+				cells[i] = mergeAny(cells[i], cells[from])
 				continue
 			}
 			m := Mint{Actor: actorOf(i), Floor: rows[i].Counter + rapid.Uint64Range(0, 3).Draw(t, "floor"), Time: 1, FillGaps: true}
@@ -296,7 +296,7 @@ func TestIncrementsAddUp(t *testing.T) {
 		for range rapid.IntRange(0, 40).Draw(t, "steps") {
 			i, j := rapid.IntRange(0, nodes-1).Draw(t, "i"), rapid.IntRange(0, nodes-1).Draw(t, "j")
 			if rapid.Bool().Draw(t, "merge") {
-				cells[i] = Merge(cells[i], cells[j])
+				cells[i] = mergeAny(cells[i], cells[j])
 				continue
 			}
 			by := rapid.Int64Range(-5, 5).Draw(t, "by")
@@ -305,12 +305,12 @@ func TestIncrementsAddUp(t *testing.T) {
 				t.Fatal(err)
 			}
 			if rapid.Bool().Draw(t, "send the delta") {
-				cells[j] = Merge(Merge(cells[j], delta), delta)
+				cells[j] = mergeAny(mergeAny(cells[j], delta.Cell()), delta.Cell())
 			}
-			cells[i] = Merge(cells[i], next)
+			cells[i] = mergeAny(cells[i], next)
 			want += by
 		}
-		all := Merge(Merge(cells[0], cells[1]), cells[2])
+		all := mergeAny(mergeAny(cells[0], cells[1]), cells[2])
 		if s, _ := all.Winner(0); string(s.Value) != strconv.FormatInt(want, 10) {
 			t.Fatalf("%s, want %d", s.Value, want)
 		}
@@ -334,7 +334,7 @@ func TestEnd(t *testing.T) {
 			case 2:
 				next, _, _, err = cells[i].Increment(m, 1)
 			case 3:
-				next = Merge(cells[i], cells[rapid.IntRange(0, 2).Draw(t, "from")])
+				next = mergeAny(cells[i], cells[rapid.IntRange(0, 2).Draw(t, "from")])
 			}
 			if err != nil {
 				t.Fatal(err)

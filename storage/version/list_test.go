@@ -81,8 +81,8 @@ func TestListsOfTwoSides(t *testing.T) {
 			e := Edit{Kind: List}
 			switch list := elements(sides[at]); {
 			case rapid.IntRange(0, 4).Draw(t, "meet") == 0:
-				both := Merge(sides[0], sides[1])
-				if again := Merge(sides[1], sides[0]); !slices.Equal(elements(both), elements(again)) {
+				both := mergeAny(sides[0], sides[1])
+				if again := mergeAny(sides[1], sides[0]); !slices.Equal(elements(both), elements(again)) {
 					t.Fatalf("%q and %q", elements(both), elements(again))
 				}
 				sides = [2]*Cell{both, both}
@@ -101,7 +101,7 @@ func TestListsOfTwoSides(t *testing.T) {
 			}
 			sides[at] = next
 		}
-		left := elements(Merge(sides[0], sides[1]))
+		left := elements(mergeAny(sides[0], sides[1]))
 		if slices.Sort(gone); len(left)+len(slices.Compact(gone)) != pushed {
 			t.Fatalf("%d were pushed, %q popped, and %q left", pushed, gone, left)
 		}
@@ -136,10 +136,10 @@ func TestConcurrentReplacementsOfAList(t *testing.T) {
 		return next
 	}
 	first := replacement(0, "a", "b", "a")
-	if got := elements(Merge(first, replacement(1, "a", "b", "a"))); !slices.Equal(got, []string{"a", "b", "a"}) {
+	if got := elements(mergeAny(first, replacement(1, "a", "b", "a"))); !slices.Equal(got, []string{"a", "b", "a"}) {
 		t.Errorf("the same list twice merges to %q", got)
 	}
-	got := elements(Merge(first, replacement(1, "x", "y")))
+	got := elements(mergeAny(first, replacement(1, "x", "y")))
 	if !slices.Equal(got, []string{"a", "b", "a", "x", "y"}) && !slices.Equal(got, []string{"x", "y", "a", "b", "a"}) {
 		t.Errorf("two lists merge to %q", got)
 	}

@@ -38,7 +38,7 @@ func (o *old) write(i, inc, writes int) {
 		}
 		o.replicas[i] = next
 		if other := (i + n) % 3; other != i {
-			o.replicas[other] = Merge(o.replicas[other], delta)
+			o.replicas[other] = mergeAny(o.replicas[other], delta.Cell())
 		}
 	}
 }
@@ -48,7 +48,7 @@ func (o *old) skip(i, inc int, writes uint64) {
 	c, m := o.replicas[i], o.mint(i, inc)
 	v := Version{Dot: vclock.Dot{Actor: m.Actor, Counter: c.Highest(m.Actor) + writes + 1}, Time: m.Time, Flags: Hash.flags()}
 	v.Past = c.clock().Union(vclock.DotSet{{Actor: m.Actor, Base: v.Dot.Counter - 1, Time: m.Time - 1}}).DropOldTimes()
-	o.replicas[i] = Merge(c, newCollectionCell([]Version{v}, nil, nil, c.Missing))
+	o.replicas[i] = mergeAny(c, newCollectionCell([]Version{v}, nil, nil, c.Missing))
 }
 
 // head returns how many bytes a cell takes without its fields.
@@ -66,7 +66,7 @@ func TestClockOfManyStops(t *testing.T) {
 			o.write(i, inc, 2)
 		}
 		for i := range o.replicas {
-			o.replicas[i] = Merge(o.replicas[i], Merge(o.replicas[(i+1)%3], o.replicas[(i+2)%3]))
+			o.replicas[i] = mergeAny(o.replicas[i], mergeAny(o.replicas[(i+1)%3], o.replicas[(i+2)%3]))
 		}
 		if inc%20 == 19 {
 			read, err := DecodeCell(slices.Clone(o.replicas[0].Bytes()))
@@ -190,7 +190,7 @@ func BenchmarkOldClock(b *testing.B) {
 		run("encode-write", func() { delta.encode() })
 		run("decode-write", func() { _, _ = DecodeCell(delta.Bytes()) })
 		run("edit", func() { _, _, _, _ = c.Edit(m, e) })
-		run("merge", func() { Merge(c, delta) })
+		run("merge", func() { mergeAny(c, delta.Cell()) })
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 func TestRenewalsOfStrings(t *testing.T) {
 	t.Parallel()
 	type state struct{ cell, unrenewed *Cell }
-	merge := func(a, b state) state { return state{Merge(a.cell, b.cell), Merge(a.unrenewed, b.unrenewed)} }
+	merge := func(a, b state) state { return state{mergeAny(a.cell, b.cell), mergeAny(a.unrenewed, b.unrenewed)} }
 	rapid.Check(t, func(t *rapid.T) {
 		w, expiries := &twiceWorld{T: t, now: 1}, map[vclock.Dot]int64{}
 		var replicas [3]state
@@ -31,14 +31,14 @@ func TestRenewalsOfStrings(t *testing.T) {
 			switch do := w.one("do", 7); {
 			case do < 2:
 				write := Write{Tombstone: do == 0, Value: []byte(strconv.Itoa(step))}
-				_, sent.cell, _, _ = r.cell.Put(m, write)
-				_, sent.unrenewed, _, _ = r.unrenewed.Put(m, write)
+				_, sent.cell, _, _ = asCells(r.cell.Put(m, write))
+				_, sent.unrenewed, _, _ = asCells(r.unrenewed.Put(m, write))
 			case do < 4 && exists:
 				expiry := drawExpiry(t, w.now)
 				if sent = *r; do == 2 {
 					sent.unrenewed = nil
 				}
-				_, sent.cell, _, _ = r.cell.Renew(m, expiry, do == 2)
+				_, sent.cell, _, _ = asCells(r.cell.Renew(m, expiry, do == 2))
 				for _, s := range r.cell.Siblings(w.now) {
 					expiries[s.Version.Dot] = expiry
 				}
@@ -52,7 +52,11 @@ func TestRenewalsOfStrings(t *testing.T) {
 				t.Fatalf("the string is %+v, and without renewals %+v", r.cell, r.unrenewed)
 			}
 		}
-		for _, s := range MergeAll(w.network).Siblings(w.now) {
+		var all []Mergeable
+		for _, c := range w.network {
+			all = append(all, mergeableOf(c))
+		}
+		for _, s := range MergeAll(all).Siblings(w.now) {
 			if want := expiries[s.Version.Dot]; s.Version.Expiry != want {
 				t.Fatalf("%+v should expire at %d", s.Version, want)
 			}
@@ -69,8 +73,8 @@ func (w *twiceWorld) checkMergeLaws() {
 	pick := func() *Cell { return w.network[w.one("message", len(w.network))].State() }
 	a, b, c := pick(), pick(), pick()
 	decoded, err := DecodeCell(a.Bytes())
-	want := Merge(Merge(a, b), c)
-	for _, got := range []*Cell{Merge(a, Merge(b, c)), Merge(c, Merge(b, decoded)), Merge(want, a)} {
+	want := mergeAny(mergeAny(a, b), c)
+	for _, got := range []*Cell{mergeAny(a, mergeAny(b, c)), mergeAny(c, mergeAny(b, decoded)), mergeAny(want, a)} {
 		if err != nil || !bytes.Equal(got.Bytes(), want.Bytes()) {
 			w.fail("%v: the order of merges matters:\n%+v\n%+v", err, got.fields(), want.fields())
 		}
@@ -85,17 +89,18 @@ func mintAt(actor int, now int64) Mint {
 func TestFreedValues(t *testing.T) {
 	t.Parallel()
 	c, _, _, _ := (*Cell)(nil).Put(mintAt(0, 1), Write{Value: make([]byte, 1000), Expiry: 100})
-	marker := Merge(c, c.FreeValues())
-	if marker.Size() > 100 || marker.End() != 0 || Merge(c, marker) != marker {
+	freed, _ := c.FreeValues()
+	marker := c.Apply(freed)
+	if marker.Size() > 100 || marker.End() != 0 || mergeAny(c, marker) != marker {
 		t.Fatalf("the marker is %+v", marker)
 	}
 	renewed, bare, _, _ := c.Renew(mintAt(1, 50), 500, true)
-	waiting := Merge(marker, bare)
+	waiting := mergeAny(marker, bare.Cell())
 	if _, exists := waiting.Winner(200); exists || waiting.Covers(renewed) {
 		t.Errorf("without its value, the string is %+v", waiting)
 	}
 	for _, other := range []*Cell{marker, waiting} {
-		if got := Merge(other, renewed); !bytes.Equal(got.Bytes(), renewed.Bytes()) {
+		if got := mergeAny(other, renewed); !bytes.Equal(got.Bytes(), renewed.Bytes()) {
 			t.Errorf("after the repair, the string is %+v", got)
 		}
 	}
@@ -106,7 +111,7 @@ func TestRenewalOfOutline(t *testing.T) {
 	c, _, _, _ := (*Cell)(nil).Put(mintAt(0, 1), Write{Value: make([]byte, 2*PageBytes)})
 	outline, _ := c.Outline()
 	next, delta, _, _ := outline.Renew(mintAt(1, 2), 500, true)
-	if !bytes.Equal(next.Bytes(), Merge(c, delta).OutlineBytes()) || !IsOutline(next.Bytes()) || outline.NeedsValue(delta) {
+	if !bytes.Equal(next.Bytes(), mergeAny(c, delta.Cell()).OutlineBytes()) || !IsOutline(next.Bytes()) || outline.NeedsValue(delta) {
 		t.Errorf("the outline becomes %+v", next)
 	}
 }
@@ -117,11 +122,11 @@ func TestRenewalOfSurvivingIncrements(t *testing.T) {
 	c, _, _, _ := (*Cell)(nil).Increment(mintAt(0, 1), 1)
 	deleted, _, _, _ := c.Put(mintAt(1, 2), Write{Tombstone: true})
 	c, _, _, _ = c.Increment(mintAt(0, 3), 5)
-	c = Merge(c, deleted)
+	c = mergeAny(c, deleted)
 	deleted, _, _, _ = c.Put(mintAt(1, 4), Write{Tombstone: true})
 	c, _, _, _ = c.Renew(mintAt(0, 5), 500, false)
-	if s, _ := c.Winner(6); string(s.Value) != "5" || c.End() != 500 || Merge(c, deleted).End() != 0 {
-		t.Errorf("the counter is %q until %d, and after a DEL until %d", s.Value, c.End(), Merge(c, deleted).End())
+	if s, _ := c.Winner(6); string(s.Value) != "5" || c.End() != 500 || mergeAny(c, deleted).End() != 0 {
+		t.Errorf("the counter is %q until %d, and after a DEL until %d", s.Value, c.End(), mergeAny(c, deleted).End())
 	}
 }
 
@@ -131,7 +136,7 @@ func TestExpiryOfHashYieldsToString(t *testing.T) {
 	replaced, _, _, _ := hash.Put(mintAt(1, 2), Write{Value: []byte("s")})
 	for _, e := range []Edit{{Expires: true, Expiry: 500}, {Changes: []FieldChange{{Name: []byte("f"), KeepValue: true, Expiry: 500}}}} {
 		e.Upgraded = true
-		if s, _ := Merge(editedBy(t, hash, 0, 3, e), replaced).Winner(600); string(s.Value) != "s" {
+		if s, _ := mergeAny(editedBy(t, hash, 0, 3, e), replaced).Winner(600); string(s.Value) != "s" {
 			t.Errorf("after %+v, the string is %q", e, s.Value)
 		}
 	}
@@ -216,7 +221,7 @@ func TestExpiredWindowsDoNotCountAgain(t *testing.T) {
 	for window := range int64(50) {
 		c = limit(limit(c, 0, 1+1000*window), 0, 2+1000*window)
 	}
-	if s, _ := Merge(c, limit(nil, 1, 49_003)).Winner(49_004); string(s.Value) != "3" {
+	if s, _ := mergeAny(c, limit(nil, 1, 49_003)).Winner(49_004); string(s.Value) != "3" {
 		t.Errorf("the last window has had 3 requests, and counts %s", s.Value)
 	}
 }
@@ -225,7 +230,7 @@ func TestIncrementsThatSurviveDeleteKeepTheirExpiry(t *testing.T) {
 	t.Parallel()
 	c := limit(nil, 0, 1)
 	deleted, _, _, _ := c.Put(mintAt(1, 2), Write{Tombstone: true})
-	c, err := DecodeCell(Merge(limit(c, 0, 3), deleted).Bytes())
+	c, err := DecodeCell(mergeAny(limit(c, 0, 3), deleted).Bytes())
 	if s, _ := c.Winner(4); err != nil || string(s.Value) != "1" || c.ExpiryOf(s, 4) != 103 || !c.HasDead(103) {
 		t.Fatalf("%v: the counter is %q until %d", err, s.Value, c.End())
 	}
@@ -242,7 +247,7 @@ func TestRenewalSurvivesRefillBesideHiddenFields(t *testing.T) {
 	c := editedBy(t, nil, 0, 1, Edit{Changes: field("hidden", 0), Expires: true, Expiry: 5})
 	c = editedBy(t, c, 0, 10, Edit{Changes: field("f", 100)})
 	persisted := editedBy(t, c, 0, 11, Edit{Changes: []FieldChange{{Name: []byte("f"), KeepValue: true}}, Upgraded: true})
-	if valueAt(Merge(persisted, editedBy(t, c, 1, 200, Edit{Changes: field("g", 0)})), "f", 201) != "x" {
+	if valueAt(mergeAny(persisted, editedBy(t, c, 1, 200, Edit{Changes: field("g", 0)})), "f", 201) != "x" {
 		t.Error("the persistent field is gone")
 	}
 }
@@ -255,7 +260,7 @@ func TestRenewalOfSurvivingFieldIncrements(t *testing.T) {
 		return editedBy(t, c, actor, now, Edit{Changes: []FieldChange{change}, Upgraded: true})
 	}
 	c := apply(nil, 0, 1, FieldChange{Add: true, By: 1})
-	c = Merge(apply(c, 1, 2, FieldChange{}), apply(c, 0, 3, FieldChange{Add: true, By: 5}))
+	c = mergeAny(apply(c, 1, 2, FieldChange{}), apply(c, 0, 3, FieldChange{Add: true, By: 5}))
 	renewed := apply(c, 2, 5, FieldChange{KeepValue: true, Expiry: 500})
 	for actor := range 2 {
 		for want, other := range map[[2]string]*Cell{
@@ -264,7 +269,7 @@ func TestRenewalOfSurvivingFieldIncrements(t *testing.T) {
 			{"x", "x"}: apply(c, actor, 4, FieldChange{Value: []byte("x")}),
 			{"7", "2"}: apply(c, actor, 4, FieldChange{Add: true, By: 2}),
 		} {
-			merged := Merge(renewed, other)
+			merged := mergeAny(renewed, other)
 			if got := [2]string{valueAt(merged, "f", 6), valueAt(merged, "f", 500)}; got != want {
 				t.Errorf("before and after its expiry, the field is %q; want %q", got, want)
 			}

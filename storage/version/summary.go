@@ -19,32 +19,26 @@ func (c *Cell) Summarize() Summary {
 	for i := range vs {
 		vs[i].Value, vs[i].page, vs[i].length = nil, 0, 0
 	}
-	if c.Collection != nil {
-		return Summary{c.strippedTo(vs)}
+	if c.Collection == nil {
+		return Summary{NewCell(vs, c.Contributions)}
 	}
-	return Summary{NewCell(vs, c.Contributions)}
-}
-
-// strippedTo returns a summary of the collection with the given versions: it has no fields,
-// only their counts and the expiry. The digest stays the same.
-func (c *Cell) strippedTo(versions []Version) *Cell {
 	coll := *c.Collection
 	coll.rowSet, coll.Fields, coll.simple = summaryRowSet, c.headFields(), false
-	s := &Cell{Versions: versions, Contributions: c.Contributions, Collection: &coll, digest: c.digest}
+	s := &Cell{Versions: vs, Contributions: c.Contributions, Collection: &coll, digest: c.digest}
 	meta := c.enc[:offsetMeta+int(binary.LittleEndian.Uint32(c.enc[offsetLength:]))]
 	e := encoder{buf: slices.Clone(meta), compact: true}
 	e.buf[0] = s.format()
 	e.values(s.Versions)
 	s.Collection.fields(&e)
 	s.enc = e.buf
-	return s
+	return Summary{s}
 }
 
 // Merge returns a summary with the writes of both. If each collection has writes that the other lacks, the
 // counts of its fields are an estimate, and its digest is not that of the merged cells.
 func (s Summary) Merge(other Summary) Summary {
 	if s.cell == nil || other.cell == nil || s.Collection == nil && other.Collection == nil || bytes.Equal(s.enc, other.enc) {
-		return Summary{Merge(s.cell, other.cell)}
+		return Summary{merge(s.cell, other.cell)}
 	}
 	return Summary{mergeSummaries(s.cell, other.cell)}
 }

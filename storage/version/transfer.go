@@ -14,7 +14,7 @@ import (
 // its own live versions.
 
 // KeyDelta returns a delta with only the head's versions and expiry.
-func (h Head) KeyDelta() *Cell {
+func (h Head) KeyDelta() Mergeable {
 	gen := namedField(expiryName)
 	if known := h.expiry(); !known.empty() {
 		gen = *known
@@ -63,7 +63,7 @@ func (h Head) FinishTransfer(peerHead Head) *Cell {
 // FilterLate returns d without the field versions that the peer had already replaced, among the
 // fields up to last that a running transfer has merged. Otherwise a late write would resurrect
 // these versions. The fields that d names must be loaded into the head.
-func (h Head) FilterLate(d *Cell, peerHead Head, last *Field) *Cell {
+func (h Head) FilterLate(d Mergeable, peerHead Head, last *Field) Mergeable {
 	if h.isCoveredBy(d.observed()) {
 		return d
 	}
@@ -88,7 +88,7 @@ func (h Head) FilterLate(d *Cell, peerHead Head, last *Field) *Cell {
 	case !late:
 		return d
 	case d.isDelta():
-		return newDelta(slices.Clone(d.Versions), d.Contributions, fields, d.Missing)
+		return Mergeable{newDelta(slices.Clone(d.Versions), d.Contributions, fields, d.Missing)}
 	}
-	return newCollectionCell(slices.Clone(d.Versions), d.Contributions, fields, d.Missing)
+	return Mergeable{newCollectionCell(slices.Clone(d.Versions), d.Contributions, fields, d.Missing)}
 }

@@ -44,9 +44,9 @@ type pagedWorld struct {
 
 // hears records a message that covers all fields.
 func (r *paged) hears(d told) {
-	r.whole = Merge(r.whole, d.answer).State()
+	r.whole = mergeAny(r.whole, d.answer).State()
 	for _, name := range pagedFields {
-		r.at[name] = Merge(r.at[name], d.cell).State()
+		r.at[name] = mergeAny(r.at[name], d.cell).State()
 	}
 }
 
@@ -61,16 +61,16 @@ func (r *paged) forget() {
 func (r *paged) merge(t told) {
 	c, d := r.cut.head, t.cell
 	if c.IsHead() {
-		names, all := headOf(c).FieldsToMerge(d)
+		names, all := headOf(c).FieldsToMerge(mergeableOf(d))
 		if c = headOf(c).With(r.cut.some(names)).Cell(); all {
 			c = r.cut.whole()
 		}
 	}
 	r.hears(t)
 	if r.last != nil && c.IsHead() {
-		d = headOf(c).FilterLate(d, headOf(r.theirs), r.last)
+		d = headOf(c).FilterLate(mergeableOf(d), headOf(r.theirs), r.last).Cell()
 	}
-	r.cut.store(Merge(c, d).State())
+	r.cut.store(mergeAny(c, d).State())
 }
 
 func (w *pagedWorld) write(i int) {
@@ -79,7 +79,7 @@ func (w *pagedWorld) write(i int) {
 	var err error
 	if w.one("write", 12) == 0 {
 		w.log = append(w.log, fmt.Sprintf("%d deletes it", i))
-		next, delta, _, err = r.ready(Projection{Head: true}, w.now, nil, nil).Put(m, Write{Tombstone: true})
+		next, delta, _, err = asCells(r.ready(Projection{Head: true}, w.now, nil, nil).Put(m, Write{Tombstone: true}))
 	} else {
 		e := Edit{Kind: Hash, Upgraded: true, Replace: w.one("replace", 20) == 0}
 		p := Projection{Kind: Hash}
@@ -98,7 +98,7 @@ func (w *pagedWorld) write(i int) {
 			e.Changes, p.Names = append(e.Changes, c), append(p.Names, name)
 		}
 		w.log = append(w.log, fmt.Sprintf("%d: %+v", i, e))
-		next, delta, _, err = r.ready(p, w.now, &e, nil).Edit(m, e)
+		next, delta, _, err = asCells(r.ready(p, w.now, &e, nil).Edit(m, e))
 	}
 	if err != nil {
 		w.fail("%v", err)
@@ -120,7 +120,7 @@ func (w *pagedWorld) takeIn(i int) {
 		}
 		r.theirs, r.answer = headOf(other.cut.head).WithoutLoaded().Cell(), other.whole
 		w.log = append(w.log, fmt.Sprintf("%d takes in %d", i, r.from))
-		r.merge(told{headOf(r.theirs).KeyDelta(), headOf(r.theirs).KeyDelta()})
+		r.merge(told{headOf(r.theirs).KeyDelta().Cell(), headOf(r.theirs).KeyDelta().Cell()})
 		if !r.cut.head.IsHead() {
 			r.forget()
 			return
@@ -143,7 +143,7 @@ func (w *pagedWorld) takeIn(i int) {
 	r.cut.store(headOf(r.cut.head).MergeSpan(headOf(r.theirs), s, all(&r.cut), all(&other.cut)).Cell())
 	for _, name := range pagedFields {
 		if f := s.Of([]Field{newField(Hash, []byte(name))}); len(f) > 0 {
-			r.at[name] = Merge(r.at[name], headOf(r.theirs).With(all(&other.cut)).FieldDelta(f))
+			r.at[name] = mergeAny(r.at[name], headOf(r.theirs).With(all(&other.cut)).FieldDelta(f).Cell())
 		}
 	}
 	w.log = append(w.log, fmt.Sprintf("%d has taken in %+v of %d", i, s, r.from))
@@ -154,7 +154,7 @@ func (w *pagedWorld) takeIn(i int) {
 	if left := r.theirs.observed().Without(r.cut.head.observed()); len(left) > 0 {
 		w.fail("%d has taken in all of %d, and has not settled %v", i, r.from, left)
 	}
-	r.whole = Merge(r.whole, r.answer).State()
+	r.whole = mergeAny(r.whole, r.answer).State()
 	r.forget()
 	w.done++
 }
@@ -162,7 +162,7 @@ func (w *pagedWorld) takeIn(i int) {
 func (w *pagedWorld) check(i int) {
 	r := w.replicas[i]
 	got := r.cut.whole()
-	if all := Merge(got, r.whole).State(); !bytes.Equal(all.Bytes(), got.Bytes()) {
+	if all := mergeAny(got, r.whole).State(); !bytes.Equal(all.Bytes(), got.Bytes()) {
 		w.fail("%d has lost something: it is\n%+v %+v\nand with the rest\n%+v %+v", i, got, got.Collection, all, all.Collection)
 	}
 	if r.cut.head.Digest() != got.Digest() {
@@ -224,7 +224,7 @@ func TestTransfer(t *testing.T) {
 		done += w.done
 		one, other := w.replicas[0].cut.whole(), w.replicas[1].cut.whole()
 		for _, d := range slices.Concat(w.network, []told{{cell: one}, {cell: other}, {cell: w.replicas[2].cut.whole()}}) {
-			one, other = Merge(one, d.cell).State(), Merge(d.cell, other).State()
+			one, other = mergeAny(one, d.cell).State(), mergeAny(d.cell, other).State()
 		}
 		if !bytes.Equal(one.Bytes(), other.Bytes()) {
 			w.fail("together they are\n%+v, or\n%+v", one.Collection, other.Collection)
@@ -237,7 +237,7 @@ func TestTransfer(t *testing.T) {
 func TestPartialTransfer(t *testing.T) {
 	edit := func(c *Cell, actor int, e Edit) (next, delta *Cell) {
 		e.Kind = Hash
-		next, delta, _, err := c.Edit(Mint{Actor: actorOf(actor), Time: hlc.Timestamp(c.Highest(actorOf(actor)) + 1), Now: 1}, e)
+		next, delta, _, err := asCells(c.Edit(Mint{Actor: actorOf(actor), Time: hlc.Timestamp(c.Highest(actorOf(actor)) + 1), Now: 1}, e))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -280,7 +280,7 @@ func TestPartialTransfer(t *testing.T) {
 		t.Fatal(err)
 	}
 	check("after it was deleted here", next, 0)
-	check("and there, with what only that one had,", Merge(other, deleted), 4)
+	check("and there, with what only that one had,", mergeAny(other, deleted.Cell()), 4)
 }
 
 // checkUntil is rapid.Check, repeated until the run has reached the case that the test is

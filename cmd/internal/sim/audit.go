@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
@@ -20,7 +21,7 @@ func Audit(rules Rules, disks Holdings, ops []*Op, now int64) []string {
 	merged := make(Cells)
 	disks.each(func(_, _, key string, cell *version.Cell) {
 		c.checkUniqueDots(key, merged[key], cell)
-		merged[key] = version.Merge(merged[key], cell)
+		merged[key] = celltest.Merge(merged[key], cell)
 	})
 	keys := byKey(ops)
 	for _, key := range sortedKeys(keys) {

@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // Cells are cells by their keys.
@@ -193,7 +194,7 @@ func (h Holdings) Ring() (*ring.Ring, error) {
 // Merged returns all that is known of each key, hints included.
 func (h Holdings) Merged() Cells {
 	all := make(Cells)
-	h.each(func(_, _, key string, cell *version.Cell) { all[key] = version.Merge(all[key], cell) })
+	h.each(func(_, _, key string, cell *version.Cell) { all[key] = celltest.Merge(all[key], cell) })
 	return all
 }
 

@@ -80,16 +80,16 @@ func (g *merger) writeMerged(ctx context.Context, key rdbfile.Key, copies []keyC
 	var heads []keyCopy
 	g.cells = g.cells[:0]
 	for _, c := range copies {
-		switch {
-		case c.cell == nil:
+		switch whole, ok := c.cell.AsMergeable(); {
+		case c.cell == nil || !ok && !c.cell.IsHead():
 			return &damagedError{c}
-		case !c.cell.IsHead():
-			g.cells = append(g.cells, c.cell)
+		case ok:
+			g.cells = append(g.cells, whole)
 		case !slices.ContainsFunc(heads, func(h keyCopy) bool { return h.cell.Digest() == c.cell.Digest() }):
 			heads = append(heads, c)
 		}
 	}
-	merged := version.MergeAll(g.cells)
+	merged := version.MergeAll(g.cells).Cell()
 	if len(heads) > 0 {
 		return g.writeLarge(ctx, key, heads, merged)
 	}

@@ -37,7 +37,7 @@ type merger struct {
 
 	// Reused for each key.
 	row   []byte
-	cells []*version.Cell
+	cells []version.Mergeable
 }
 
 // surveyMembers reads the members' inventories and commit records.

@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/hlc"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
@@ -43,9 +44,9 @@ func (k *oneKey) Change(c replica.Change) (err error) {
 	case replica.Renew:
 		k.cell, _, _, err = k.cell.Renew(m, c.Expiry, false)
 	case replica.Incr:
-		var delta *version.Cell
+		var delta version.Mergeable
 		_, delta, _, err = k.cell.Increment(m, c.By)
-		k.cell = version.Merge(k.cell, delta)
+		k.cell = k.cell.Apply(delta)
 	case replica.Delete:
 		k.cell, _, _, err = k.cell.Put(m, version.Write{Tombstone: true})
 	default:
@@ -225,7 +226,7 @@ func TestIncrementsOfFields(t *testing.T) {
 	b.node = 1
 	meet := func(want string) {
 		t.Helper()
-		a.cell = version.Merge(a.cell, b.cell)
+		a.cell = celltest.Merge(a.cell, b.cell)
 		b.cell = a.cell
 		if got := a.text("HGET", "k", "n"); got != want {
 			t.Errorf("HGET answers %q, want %q", got, want)

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
 // In the scripts of this file, a semicolon separates commands, and # is a digit that differs between the sides.
@@ -114,7 +115,7 @@ func TestPairsOfCommandsMerge(t *testing.T) {
 				side, a, b := uint64(i%2), writes[i/2%len(writes)], writes[i/2/len(writes)]
 				first, second := base.after(side, 1100, a), base.after(1-side, 1200, b)
 				orders := []string{first.after(1-side, 1300, b).observe(of.read), second.after(side, 1300, a).observe(of.read)}
-				first.cell = version.Merge(first.cell, second.cell)
+				first.cell = celltest.Merge(first.cell, second.cell)
 				if got := first.observe(of.read); !slices.Contains(orders, got) {
 					rule := mergeRuleFor(start, a, b)
 					if needed[rule] = true; rule == "" {
@@ -158,7 +159,7 @@ func onThreeSides(t *rapid.T, empty *oneKey, step func(*oneKey), check func(k, f
 			step(k)
 		} else {
 			from = sides[pick.Draw(t, "from")]
-			decoded, err := version.DecodeCell(version.Merge(k.cell, from.cell).Bytes())
+			decoded, err := version.DecodeCell(celltest.Merge(k.cell, from.cell).Bytes())
 			if k.cell = decoded; err != nil {
 				t.Fatal(err)
 			}
@@ -249,7 +250,7 @@ func TestLateWriteKeepsItsOwnExpiry(t *testing.T) {
 		for _, missed := range []string{"EXPIRE k 1", "DEL k; HSET k f v; EXPIRE k 1", "EXPIRE k 1; DEL k"} {
 			base := newKey(t, 100, 100).after(0, 1000, "HSET k f v; "+start)
 			late := base.after(1, 50_000, "HSET k late v")
-			late.cell = version.Merge(late.cell, base.after(0, 2000, missed).cell)
+			late.cell = celltest.Merge(late.cell, base.after(0, 2000, missed).cell)
 			if got := late.script("HLEN k; EXPIRETIME k"); got != ":1\r\n"+want {
 				t.Errorf("after %q and %q: %q", start, missed, got)
 			}
@@ -271,7 +272,7 @@ func TestOneSideHasExpired(t *testing.T) {
 	} {
 		for _, at := range []int64{2000, 4000} {
 			k := newKey(t, 100, 1<<20).after(0, 1000, c.start)
-			k.cell, k.now = version.Merge(k.after(0, 3000, c.lasts).cell, k.after(1, at, c.expires).cell), 20_000
+			k.cell, k.now = celltest.Merge(k.after(0, 3000, c.lasts).cell, k.after(1, at, c.expires).cell), 20_000
 			if got := strings.Join(strings.Fields(k.script(c.read)), " "); got != c.want {
 				t.Errorf("%+v at %d: %q", c, at, got)
 			}
@@ -286,7 +287,7 @@ func TestLateRemovalKeepsTheExpiry(t *testing.T) {
 		k := newKey(t, 100, 100).after(0, 1000, "HINCRBY k f 1; EXPIRE k 6")
 		other := newKey(t, 100, 100).after(2, 55_000, "HSET k f v; EXPIRE k 6")
 		for _, at := range []int64{50_000, 90_000} {
-			if end := version.Merge(k.after(1, at, removal).cell, other.cell).End(); end == version.Forever {
+			if end := celltest.Merge(k.after(1, at, removal).cell, other.cell).End(); end == version.Forever {
 				t.Errorf("after %q at %d, the key is permanent", removal, at)
 			}
 		}

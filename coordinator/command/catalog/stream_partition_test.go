@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/hlc"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
@@ -40,14 +41,14 @@ func newStreamSides(t rapid.TB, n int, inSites bool) (sides []*streamSide) {
 
 func (s *streamSide) Change(c replica.Change) (err error) {
 	m := version.Mint{Actor: vclock.Actor{ID: 1 + s.node}, Time: hlc.TimestampAt(s.now), Now: s.now}
-	var delta *version.Cell
+	var delta version.Mergeable
 	if s.cell, delta, _, err = s.cell.Edit(m, *c.Edit); err == nil {
-		s.made = append(s.made, delta)
+		s.made = append(s.made, delta.Cell())
 	}
 	return err
 }
 
-func (s *streamSide) take(c *version.Cell) { s.cell = version.Merge(s.cell, c).State() }
+func (s *streamSide) take(c *version.Cell) { s.cell = celltest.Merge(s.cell, c).State() }
 
 // run is oneKey.do, but also records the deltas.
 func (s *streamSide) run(t rapid.TB, words ...string) command.Reply {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/celltest"
 	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
@@ -44,7 +45,7 @@ func TestConcurrentScoresMerge(t *testing.T) {
 				t.Fatalf("%s: %v", side.line, r.Fault())
 			}
 		}
-		one.cell = version.Merge(one.cell, other.cell)
+		one.cell = celltest.Merge(one.cell, other.cell)
 		one.now = other.now
 		got := one.do("ZSCORE", "k", "m")
 		if string(got.Bytes()) != c.want {
