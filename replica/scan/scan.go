@@ -167,8 +167,12 @@ func DecodeRow(row, value []byte, damaged error, stripped bool, live int64) (wir
 		return wire.KeyedCell{}, nil
 	}
 	kc := wire.KeyedCell{Key: wire.Key{Slot: slot, DB: db, Key: bytes.Clone(key)}, Cell: cell}
-	if stripped && (rowkey.IsCell(row) || !kc.Cell.HasCounterFields()) { // a hint's counter fields keep their contributions
-		kc.Cell = kc.Cell.Summarize().Cell()
+	switch {
+	case !stripped:
+	case rowkey.IsCell(row) || !cell.HasCounterFields():
+		kc.Cell = cell.Summarize().Cell()
+	default: // a hint's counter fields keep their contributions
+		return DecodeRow(row, value, damaged, false, live)
 	}
 	return kc, nil
 }
