@@ -10,7 +10,7 @@ import (
 // Cell is the state of one key, and the unit that is stored, replicated and repaired: its
 // versions, its counter contributions, and the fields of a collection. doc.go has a picture. A
 // Cell is immutable. It carries its own encoding, which its values alias. A nil *Cell is the
-// cell that was never written.
+// cell that was never written. A *Cell may have any form (form.go).
 type Cell struct {
 	Versions      []Version      // the siblings: sorted by dot, none in another's causal past
 	Contributions []Contribution // sorted by actor

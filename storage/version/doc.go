@@ -1,10 +1,10 @@
 // Package version is dynaring's data model: a [Cell] per key, and the merge on which all replicas
 // agree.
 //
-// A cell is a state-based CRDT. Cells form a join-semilattice whose join is [Merge], so replicas
-// converge whatever the order, duplication or batching of their messages (invariant: convergent
-// merge). It is also a delta CRDT: each write returns a delta, a small cell that is merged like any
-// other.
+// A cell is a state-based CRDT. Whole cells form a join-semilattice whose join is [Merge], so
+// replicas converge whatever the order, duplication or batching of their messages (invariant:
+// convergent merge). It is also a delta CRDT: each write returns a delta, a small cell that is merged
+// like any other.
 //
 //	Cell
 //	├─ Versions        the siblings: one per concurrent write
@@ -14,6 +14,22 @@
 //	├─ Contributions   the PN-counter: one (Count, Sum) per actor
 //	└─ Collection      only for a hash, set, list, sorted set or stream
 //	     Fields        name → live versions (Dot, Time, Expiry, Value), contributions
+//
+// # Forms
+//
+// A replica seldom loads all of a large key, so a cell has several forms, with one type each (form.go):
+//
+//	Mergeable   a whole cell, or a delta          [Merge]: commutative, and all that is replicated
+//	Head        a large collection without the    [Head.Merge] takes a Mergeable
+//	            fields that were not loaded
+//	Excerpt     a long string with some pages;    [Excerpt.Merge] takes a Mergeable
+//	            an outline has none
+//	Summary     a cell without values or fields   [Summary.Merge] takes a Summary
+//
+// A function that takes one of these types takes only that form. An exported function that takes a *Cell
+// takes any form, and sees the fields and bytes that are loaded. [Cell.Apply] merges into any form. The
+// types do not tell whether a head has the fields that a write or a merge needs: the caller loads those.
+// Nor do they tell a whole cell from a delta, and [Cell.Split] and [Cell.WithoutDead] need a whole cell.
 //
 // # Reading order
 //
@@ -28,11 +44,11 @@
 //	version.go            one write, with its dotted version vector; version_mint.go gives it its dot
 //	version_siblings.go   which versions survive a merge
 //	version_context.go    what a reader has seen, and its write replaces
-//	cell.go               the state of a key; cell_new.go builds it
+//	cell.go               the state of a key; cell_new.go builds it, and form.go has its forms
 //	cell_read.go          the paper's get: [Cell.Siblings], and [Cell.Winner] for plain reads
 //	cell_write.go         the paper's put: [Cell.Put]
 //	cell_merge.go         [Merge]
-//	cell_*.go             expiry, tombstones, comparisons, sizes, and excerpts of long strings
+//	cell_*.go             expiry, tombstones, comparisons and sizes
 //
 // Counters are PN-counters with observed reset: counter.go, counter_read.go and counter_write.go.
 //
@@ -48,6 +64,8 @@
 //
 //	head*.go              heads, their merges, and the [Projection] that a command loads into one
 //	transfer.go           merges another replica's copy, span by span
+//
+// The other forms have a file each: excerpt.go and summary.go.
 //
 // The codecs can be read last: codec.go draws the layout, and codec_*.go write and read it.
 //
