@@ -123,31 +123,44 @@ func (p DotSet) Union(q DotSet) DotSet {
 	return sorted.Union(p, q, func(a, b *Pair) int { return a.Actor.Compare(b.Actor) }, unionPair)
 }
 
+// fewRanges is how many ranges the arithmetic on pairs handles on the stack.
+const fewRanges = 8
+
 // unionPair joins two pairs of one actor.
 func unionPair(a, b Pair) Pair {
 	out := Pair{Actor: a.Actor, Base: max(a.Base, b.Base), Time: max(a.Time, b.Time)}
 	if len(a.Extra) == 0 && len(b.Extra) == 0 {
 		return out
 	}
-	all := append(slices.Clone(a.Extra), b.Extra...)
+	all := append(append(make([]Range, 0, fewRanges), a.Extra...), b.Extra...)
 	slices.SortFunc(all, func(x, y Range) int { return cmp.Compare(x.Lo, y.Lo) })
-	for _, r := range all {
-		n := len(out.Extra)
-		switch {
-		case r.Lo <= out.Base+1:
-			out.Base = max(out.Base, r.Hi)
-		case n > 0 && r.Lo <= out.Extra[n-1].Hi+1:
-			out.Extra[n-1].Hi = max(out.Extra[n-1].Hi, r.Hi)
-		default:
-			out.Extra = append(out.Extra, r)
-		}
-	}
+	out.setExtra(all)
 	return out
 }
 
-// Without returns the dots of p that are not in q.
+// setExtra adds ranges, which are sorted by Lo, to a pair that has only a Base. It overwrites them.
+func (p *Pair) setExtra(ranges []Range) {
+	n := 0
+	for _, r := range ranges {
+		switch {
+		case r.Lo <= p.Base+1:
+			p.Base = max(p.Base, r.Hi)
+		case n > 0 && r.Lo <= ranges[n-1].Hi+1:
+			ranges[n-1].Hi = max(ranges[n-1].Hi, r.Hi)
+		default:
+			ranges[n] = r
+			n++
+		}
+	}
+	if n > 0 {
+		p.Extra = make([]Range, n)
+		copy(p.Extra, ranges)
+	}
+}
+
+// Without returns the dots of p that are not in q. It may return p.
 func (p DotSet) Without(q DotSet) DotSet {
-	if len(p) == 0 || len(q) == 0 {
+	if len(q) == 0 || !p.Overlaps(q) {
 		return p
 	}
 	var out DotSet
@@ -186,9 +199,8 @@ func withoutPair(a, b Pair) Pair {
 	if a.Highest() <= b.Base {
 		return left // nearly always
 	}
-	var rest []Range
-	done := b.ranges()
-	for _, r := range a.ranges() {
+	rest, done := make([]Range, 0, fewRanges), b.appendRanges(make([]Range, 0, fewRanges))
+	for _, r := range a.appendRanges(make([]Range, 0, fewRanges)) {
 		for len(done) > 0 && done[0].Hi < r.Lo {
 			done = done[1:]
 		}
@@ -202,15 +214,16 @@ func withoutPair(a, b Pair) Pair {
 			rest = append(rest, r)
 		}
 	}
-	return unionPair(left, Pair{Extra: rest})
+	left.setExtra(rest)
+	return left
 }
 
-// ranges returns all counters of the pair.
-func (p Pair) ranges() []Range {
-	if p.Base == 0 {
-		return p.Extra
+// appendRanges appends all counters of the pair to dst.
+func (p Pair) appendRanges(dst []Range) []Range {
+	if p.Base > 0 {
+		dst = append(dst, Range{1, p.Base})
 	}
-	return append([]Range{{1, p.Base}}, p.Extra...)
+	return append(dst, p.Extra...)
 }
 
 // FillGaps returns p with all counters of d's actor up to d, if p has gaps in that actor's counters.
