@@ -58,6 +58,9 @@ func (s *Store) runCompactions(ctx context.Context) {
 			}
 			continue
 		}
+		if s.space.mayCompact(0) {
+			s.retireOversizedLog()
+		}
 		began, garbage := time.Now(), s.garbage.Load()
 		if garbage <= s.space.minGarbage() && (garbage <= 0 || began.Before(rest)) || !s.space.mayCompact(0) {
 			continue

@@ -244,6 +244,9 @@ func (g *guardFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vf
 }
 
 func (g *guardFS) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if g.isOversizedLog(oldname) && g.Remove(oldname) == nil {
+		return g.Create(newname, c)
+	}
 	g.dropFromInventory(oldname)
 	return g.create("reuse", newname, c, func() (vfs.File, error) { return g.FS.ReuseForWrite(oldname, newname, c) })
 }
