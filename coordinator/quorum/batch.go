@@ -25,8 +25,9 @@ type batch struct {
 	states    []keyState          // by index in keys
 	updates   replica.UpdateBatch // one for each of live
 	deltas    []delta
-	slots     []uint16  // scratch for [Leader]
-	otherSite *siteWait // nil: no write waits for another site
+	ofKey     []version.Mergeable // scratch for collectDeltas
+	slots     []uint16            // scratch for [Leader]
+	otherSite *siteWait           // nil: no write waits for another site
 }
 
 // operation links one of the caller's writes to its key.

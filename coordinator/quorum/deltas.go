@@ -39,23 +39,14 @@ func (b *batch) collectDeltas() (bytes int) {
 		slices.SortStableFunc(b.deltas, byKey)
 	}
 	for left := b.deltas; len(left) > 0; {
-		key, n := left[0].key, 1
-		for n < len(left) && left[n].key == key {
-			n++
+		key := left[0].key
+		for ; len(left) > 0 && left[0].key == key; left = left[1:] {
+			b.ofKey = append(b.ofKey, left[0].cell)
 		}
 		g, state := b.groupOf(key), &b.states[key]
-		state.cell, left = mergeAll(left[:n]).Cell(), left[n:]
+		state.cell = version.MergeAll(b.ofKey).Cell()
+		b.ofKey = slices.Delete(b.ofKey, 0, len(b.ofKey))
 		g.cells = append(g.cells, wire.KeyedCell{Key: b.keys.keys[key].key, Cell: state.cell, Base: state.base})
 	}
 	return bytes
-}
-
-// mergeAll merges by divide and conquer. Merged one by one, thousands of fields of a hash would
-// each be copied thousands of times.
-func mergeAll(all []delta) version.Mergeable {
-	if len(all) == 1 {
-		return all[0].cell
-	}
-	half := len(all) / 2
-	return version.Merge(mergeAll(all[:half]), mergeAll(all[half:]))
 }

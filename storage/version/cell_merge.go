@@ -69,11 +69,13 @@ func (c *Cell) mergeContribution(t Contribution) *Cell {
 // MergeAll merges cells pairwise, as a tree. Merging them one by one would copy each field of a
 // collection again and again.
 func MergeAll(cells []Mergeable) Mergeable {
-	switch n := len(cells); n {
-	case 0:
+	switch n := len(cells); {
+	case n == 0:
 		return Mergeable{}
-	case 1:
+	case n == 1:
 		return cells[0]
+	case n > 2 && !slices.ContainsFunc(cells, func(m Mergeable) bool { return !m.isDelta() }):
+		return Mergeable{joinDeltas(cells).encode()}
 	default:
 		return Merge(MergeAll(cells[:n/2]), MergeAll(cells[n/2:]))
 	}

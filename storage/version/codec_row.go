@@ -15,6 +15,7 @@ type fieldCell struct {
 	Cell
 	collection Collection
 	fields     [1]Field
+	kinds      [1]kindCount
 }
 
 // FieldCell returns the cell to store in a field's row, or nil if the field needs no row.
@@ -53,7 +54,7 @@ func DecodeField(b []byte) (Field, error) {
 
 func (c *fieldCell) setField(f Field) {
 	c.fields[0] = f
-	c.collection.Fields, c.Collection = c.fields[:], &c.collection
+	c.collection.Fields, c.collection.kinds, c.Collection = c.fields[:], c.kinds[:0], &c.collection
 }
 
 // FieldArena allocates field cells that are needed only until they are stored, and reuses their

@@ -1,6 +1,10 @@
 package version
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/vclock"
+)
 
 // mergeCollections is merge where one of the cells is a collection, or was one.
 func mergeCollections(a, b *Cell) *Cell {
@@ -15,16 +19,14 @@ func mergeCollections(a, b *Cell) *Cell {
 
 // mergeFully is the general merge of two collections, each of which is whole or a delta.
 func mergeFully(a, b *Cell) *Cell {
-	mine, theirs := a.observed(), b.observed()
-	all := mine.Union(theirs)
-	versions := mergeVersions(a.Versions, b.Versions)
-	missing := clockOf(versions).Without(all)
-	contributions := mergeContributions(a.Contributions, b.Contributions)
 	var c *Cell
 	if a.isDelta() && b.isDelta() {
-		c = newDelta(versions, contributions, mergeFields(a.Fields, b.Fields, mine, theirs, nil), missing)
+		c = partsOf(a).join(partsOf(b)).encode()
 	} else {
-		c = newCollectionCell(versions, contributions, mergeFields(a.fields(), b.fields(), mine, theirs, all), missing)
+		mine, theirs := a.observed(), b.observed()
+		all, versions := mine.Union(theirs), mergeVersions(a.Versions, b.Versions)
+		fields := mergeFields(a.fields(), b.fields(), mine, theirs, all)
+		c = newCollectionCell(versions, mergeContributions(a.Contributions, b.Contributions), fields, clockOf(versions).Without(all))
 	}
 	for _, same := range [...]*Cell{a, b} {
 		if c.digest == same.digest && len(c.enc) == len(same.enc) && c.enc[0] == same.enc[0] {
@@ -32,6 +34,39 @@ func mergeFully(a, b *Cell) *Cell {
 		}
 	}
 	return c
+}
+
+// deltaParts is a delta that is not encoded. A pipeline's writes to one collection are merged as such, and only
+// their result becomes a cell.
+type deltaParts struct {
+	versions      []Version
+	contributions []Contribution
+	fields        []Field
+	observed      vclock.DotSet
+}
+
+func partsOf(d *Cell) deltaParts {
+	return deltaParts{d.Versions, d.Contributions, d.Fields, d.observed()}
+}
+
+func (a deltaParts) join(b deltaParts) deltaParts {
+	return deltaParts{
+		mergeVersions(a.versions, b.versions), mergeContributions(a.contributions, b.contributions),
+		mergeFields(a.fields, b.fields, a.observed, b.observed, nil), a.observed.Union(b.observed),
+	}
+}
+
+// encode takes ownership of the versions, so a must come from join.
+func (a deltaParts) encode() *Cell {
+	return newDelta(a.versions, a.contributions, a.fields, clockOf(a.versions).Without(a.observed))
+}
+
+// joinDeltas merges one or more deltas of collections, as a tree.
+func joinDeltas(deltas []Mergeable) deltaParts {
+	if half := len(deltas) / 2; half > 0 {
+		return joinDeltas(deltas[:half]).join(joinDeltas(deltas[half:]))
+	}
+	return partsOf(deltas[0].cell)
 }
 
 // State converts a delta to the state of a replica that has received nothing else. It returns a cell

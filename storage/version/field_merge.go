@@ -11,7 +11,11 @@ import (
 // theirs those of b's cell. all is what the result has observed in all fields: it is left out
 // of each field's Past.
 func mergeFields(a, b []Field, mine, theirs, all vclock.DotSet) []Field {
-	out := make([]Field, 0, max(len(a), len(b))+1)
+	room := max(len(a), len(b)) + 1
+	if all == nil { // deltas mostly name different fields
+		room = len(a) + len(b)
+	}
+	out := make([]Field, 0, room)
 	var past, left vclock.DotSet // memo of the previous field: the fields of one write share their Past
 	for len(a)+len(b) > 0 {
 		var f, g Field

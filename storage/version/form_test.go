@@ -147,3 +147,32 @@ func mergeAny(a, b *Cell) *Cell {
 func asCells[T any](next *Cell, delta Mergeable, result T, err error) (*Cell, *Cell, T, error) {
 	return next, delta.Cell(), result, err
 }
+
+// MergeAll, which encodes no intermediate results of deltas, gives the bytes that one merge after the other gives.
+func TestMergeAllEqualsMerge(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		var replicas [3]*Cell
+		sent, deltas := []Mergeable{{}}, []Mergeable(nil)
+		for step := 0; step < 60 && len(deltas) < 8; step++ {
+			i := rapid.IntRange(0, len(replicas)-1).Draw(t, "at")
+			c := replicas[i].Apply(rapid.SampledFrom(sent).Draw(t, "message")).State()
+			delta := drawWrite(t, c, mintAt(i, int64(1+step)))
+			replicas[i] = c.Apply(delta).State()
+			if sent = append(sent, delta, mergeableOf(replicas[i])); delta.isDelta() {
+				deltas = append(deltas, delta)
+			}
+		}
+		if len(deltas) < 3 {
+			t.Skip()
+		}
+		some := rapid.SliceOfN(rapid.SampledFrom(deltas), 3, 12).Draw(t, "deltas")
+		var want Mergeable
+		for _, d := range some {
+			want = Merge(want, d)
+		}
+		if got := MergeAll(some); !bytes.Equal(got.Bytes(), want.Bytes()) {
+			t.Fatalf("together they give\n%x, and one by one\n%x", got.Bytes(), want.Bytes())
+		}
+	})
+}

@@ -13,8 +13,14 @@ import (
 // versions that stay are concurrent: they are siblings.
 
 func mergeVersions(a, b []Version) []Version {
+	if len(a) == 1 && len(b) == 1 && b[0].Past.Contains(a[0].Dot) && !a[0].Past.Contains(b[0].Dot) { // nearly always
+		return slices.Clone(b)
+	}
 	all := sorted.Union(a, b, func(v, w *Version) int { return v.Dot.Compare(w.Dot) }, mergeCopies)
-	return slices.DeleteFunc(slices.Clone(all), func(v Version) bool { return covered(v.Dot, a) || covered(v.Dot, b) })
+	if len(a) == 0 || len(b) == 0 { // Union has returned the other list
+		all = slices.Clone(all)
+	}
+	return slices.DeleteFunc(all, func(v Version) bool { return covered(v.Dot, a) || covered(v.Dot, b) })
 }
 
 // covered reports whether d is in the causal past of any of vs.
