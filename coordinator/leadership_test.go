@@ -75,7 +75,7 @@ func TestFrozenRivalDelaysOneSlot(t *testing.T) {
 		const keys = 50
 		do, told := r.client(), 0
 		r.setFate(func(_, to string, kind uint8) fate {
-			if r.suspect = "n3"; to == "n3" && kind == peer.KindTxn {
+			if r.suspected = "n3"; to == "n3" && kind == peer.KindTxn {
 				told++
 			}
 			return fate{loseRequest: to == "n3"}

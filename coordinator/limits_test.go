@@ -37,8 +37,8 @@ func TestLongTransactionIsAllOrNothing(t *testing.T) {
 		commands []string
 		refused  bool
 	}{
-		"two-phase commit":           {commands: long},
-		"one slot, over the limit":   {maxBytes: 1 << 10, commands: long, refused: true},
+		"two-phase commit":                {commands: long},
+		"one slot, over the limit":        {maxBytes: 1 << 10, commands: long, refused: true},
 		"two slots, in a per-slot commit": {maxBytes: 1 << 10, commands: append([]string{"INCR other"}, long...)},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -52,11 +52,11 @@ type rig struct {
 	down map[string]bool    // from the other nodes' view
 	cuts map[[2]string]bool // from one node's view: another
 	// presence is why one node cannot call another.
-	presence map[[2]string]peer.Presence
-	suspect  string // is not up, but can still be called
-	fate     func(from, to string, kind uint8) fate
-	calls    map[uint8]int // by kind
-	busy     bool          // nodes that are late are busy: what they are asked may take its time
+	presence  map[[2]string]peer.Presence
+	suspected string // is not up, but can still be called
+	fate      func(from, to string, kind uint8) fate
+	calls     map[uint8]int // by kind
+	busy      bool          // nodes that are late are busy: what they are asked may take its time
 }
 
 // fate is what happens to one call.
