@@ -13,7 +13,8 @@ import (
 	"testing"
 )
 
-// scrape is a node's own metrics: the type of each name, and the value of each series.
+// scrape is a node's own metrics: the type of each name, and the value of each series. The values include Go's
+// memory statistics.
 type scrape struct{ types, values map[string]string }
 
 func (s *server) metrics() scrape {
@@ -36,7 +37,7 @@ func (s *server) metrics() scrape {
 		switch words := strings.Fields(line); {
 		case strings.HasPrefix(line, "# TYPE dynaring_"):
 			got.types[words[2]] = words[3]
-		case strings.HasPrefix(line, "dynaring_"):
+		case strings.HasPrefix(line, "dynaring_"), strings.HasPrefix(line, "go_memstats_"):
 			got.values[words[0]] = words[1]
 		}
 	}
