@@ -81,7 +81,6 @@ func TestFrozenRivalDelaysOneSlot(t *testing.T) {
 			return fate{loseRequest: to == "n3"}
 		})
 		do(r.nodes["n1"], "SET noticed 1")
-		do(r.nodes["n1"], "INCR first")
 		began := time.Now()
 		for i := range keys {
 			if got := do(r.nodes["n1"], fmt.Sprint("INCR n", i)); got != ":1" {
