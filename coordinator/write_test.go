@@ -430,5 +430,11 @@ func TestRefusedWriteFailsItsWholeSlot(t *testing.T) {
 			quorumError(t, w.Err, 3, 2)
 		}
 		r.nowhere("{t}a")
+
+		r.setDown("n2", true) // each has a reason of its own now, but their origin must treat them alike
+		r.nodes["n1"].WriteTxn(context.Background(), quorum.Request{}, writes)
+		if writes[0].Err == nil || writes[0].Err != writes[1].Err {
+			t.Errorf("the writes fail with %v, and with %v", writes[0].Err, writes[1].Err)
+		}
 	})
 }

@@ -98,11 +98,10 @@ func (b *batch) plan(ctx context.Context, steps func()) {
 func (b *batch) refuse(check func(*operation) error) {
 	n := 0
 	for i := range b.live {
-		if op := &b.live[i]; op.Err == nil {
-			if op.Err = check(op); op.Err == nil {
-				b.live[n] = *op
-				n++
-			}
+		op := &b.live[i]
+		if op.Err = check(op); op.Err == nil {
+			b.live[n] = *op
+			n++
 		}
 	}
 	clear(b.live[n:])

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/dynaring/dynaring/replica/panics"
@@ -29,7 +30,8 @@ func (l *Leader) Commit(ctx context.Context, req Request, writes []Write) {
 // readSlots runs the planned reads of transactions, for which a slot is the unit.
 //
 // If one key of a slot is read, all are. Otherwise only some keys would be restamped, and reads could show a
-// mix of this transaction and another one. And if one write of a slot is refused, all are.
+// mix of this transaction and another one. And if one write of a slot is refused, all are, with the same error: the
+// origin of forwarded writes runs those again whose error says that they have not started.
 func (b *batch) readSlots(ctx context.Context) {
 	most := map[uint16]int{}
 	for u := range b.states {
@@ -46,7 +48,10 @@ func (b *batch) readSlots(ctx context.Context) {
 			failed[w.Update.Key.Slot] = w.Err
 		}
 	}
-	b.refuse(func(op *operation) error { return failed[op.Update.Key.Slot] })
+	for i := range b.writes {
+		b.writes[i].Err = failed[b.writes[i].Update.Key.Slot]
+	}
+	b.live = slices.DeleteFunc(b.live, func(op operation) bool { return op.Err != nil })
 	b.confirmExpiries(ctx)
 }
 
