@@ -170,7 +170,7 @@ type check struct {
 	began   time.Time
 	round   time.Duration
 	sent    int // how many came before it in this round
-	repeats int // how many there are after the first, as long as the answers are quick
+	repeats int // how many there are after the first, within a quarter of the round
 }
 
 func (d *Detector) send(peers Peers, c check) {
@@ -180,18 +180,18 @@ func (d *Detector) send(peers Peers, c check) {
 			body = new(j.messageFor(m)).encode(m.late.present && c.sent == 1) // the first has told the member that it is accused
 		}
 	})
+	sent := time.Now()
 	peers.Call(c.name, peer.Foreground, peer.KindHealth, body, time.Now().Add(checkTimeout), func(r peer.Reply) {
 		said, _ := decodeMessage(r.Body) // empty from a node that does not know this one as a member, or takes no part
 		took := time.Since(c.began)
-		quick := r.Err == nil && took <= c.round/4
-		again := quick && c.sent < c.repeats
+		again := r.Err == nil && took <= c.round/4 && c.sent < c.repeats
 		d.update(func(j *judge) {
 			if !again {
 				delete(d.mu.waiting, c.name)
 			}
 			if m := j.members[c.name]; r.Err == nil && m != nil {
 				j.hear(m, said)
-				m.answered, m.inTime, m.quick = true, took <= m.timeLimit(c.round) && !again, quick
+				m.answered, m.inTime, m.quick = true, took <= m.timeLimit(c.round) && !again, time.Since(sent) <= c.round/4
 			}
 		})
 		if c.sent++; again {

@@ -57,7 +57,7 @@ type member struct {
 	asked    bool // it has sent a health check
 	answered bool // it has answered one, of whichever round
 	inTime   bool // it has answered this round's
-	quick    bool // and that within a quarter of the round
+	quick    bool // its latest answer has taken at most a quarter of the round
 }
 
 // repeats returns how many more health checks a member gets in a round. A single one would seldom notice that a tenth of
