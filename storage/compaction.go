@@ -45,6 +45,9 @@ func (s *Store) runCompactions(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			if s.space.full.Load() != nil && s.space.waiters.Load() == 0 && s.space.mayCompact(0) {
+				s.retireOversizedLog()
+			}
 		case <-s.budget.flushed:
 		}
 		if s.space.err(Growth, 0) == nil {
@@ -57,9 +60,6 @@ func (s *Store) runCompactions(ctx context.Context) {
 				s.logger.Info("cannot compact deleted rows yet", "because", err.Error())
 			}
 			continue
-		}
-		if s.space.mayCompact(0) {
-			s.retireOversizedLog()
 		}
 		began, garbage := time.Now(), s.garbage.Load()
 		if garbage <= s.space.minGarbage() && (garbage <= 0 || began.Before(rest)) || !s.space.mayCompact(0) {

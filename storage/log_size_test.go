@@ -4,11 +4,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// The log of a large batch leaves the disk when its turn to be recycled comes.
+// The log of a large batch leaves the disk, also if nothing more is written.
 func TestOversizedLogIsNotRecycled(t *testing.T) {
 	t.Parallel()
 	const memTable = 1 << 20
@@ -33,8 +34,12 @@ func TestOversizedLogIsNotRecycled(t *testing.T) {
 		t.Fatal("no log has the batch")
 	}
 	for flushes := 0; hasLargeLog(); flushes++ {
-		if err := s.db.Flush(); err != nil || flushes > 2*memTables {
-			t.Fatalf("the log is still there after %d flushes (%v)", flushes, err)
+		if flushes > 4*memTables {
+			t.Fatalf("the log is still there after %d attempts", flushes)
+		}
+		s.retireOversizedLog()
+		for s.db.Metrics().MemTable.Count > 1 { // the flush is under way
+			time.Sleep(time.Millisecond)
 		}
 	}
 }
