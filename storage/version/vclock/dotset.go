@@ -190,7 +190,8 @@ func (p DotSet) Overlaps(q DotSet) bool {
 
 // overlaps reports whether the pair has one of the counters of r, which may be empty.
 func (p *Pair) overlaps(r Range) bool {
-	return r.Lo <= min(r.Hi, p.Base) || slices.ContainsFunc(p.Extra, func(e Range) bool { return max(r.Lo, e.Lo) <= min(r.Hi, e.Hi) })
+	at, _ := slices.BinarySearchFunc(p.Extra, r.Lo, func(e Range, lo uint64) int { return cmp.Compare(e.Hi, lo) })
+	return r.Lo <= min(r.Hi, p.Base) || at < len(p.Extra) && max(r.Lo, p.Extra[at].Lo) <= r.Hi
 }
 
 // withoutPair returns the counters of a that are not in b, a pair of the same actor.
