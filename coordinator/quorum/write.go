@@ -30,14 +30,14 @@ func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 // their keys' old values. A DPUT needs that only if this node lacks a version that its client has seen.
 func (b *batch) put(ctx context.Context, read func()) {
 	b.plan(ctx, func() {
-		b.lookUpOwners() // take each key's preference list
-		b.refuse(b.slotRefusal)
+		b.lookUpOwners()        // take each key's preference list
+		b.refuse(b.slotRefusal) // drop the writes whose slot takes none now, which is rare
 		read()
 	})
 	if len(b.live) == 0 {
 		return
 	}
-	b.writeLocally()              // mint the new versions, and have sendToOwners called
+	b.writeLocally()              // mint and store the new versions; sendToOwners sends them to the other owners
 	waited := b.awaitQuorums(ctx) // wait for W acknowledgements, and turn to fallbacks for silent owners
 	b.fillOutcomes(b.outcome)
 	b.q.noteWait(b.view.Ring, waited)
@@ -70,8 +70,8 @@ func (b *batch) lookUpOwners() {
 	})
 }
 
-// writeLocally hands the operations to the local replica. That calls sendToOwners once they have run, and
-// durable, which is this node's vote, once they are synced.
+// writeLocally hands the operations to the local replica. Its batch has two callbacks (see makeBatch): sendToOwners
+// once the operations have run, and durable, which is this node's vote, once they are synced.
 func (b *batch) writeLocally() {
 	b.fillUpdates()
 	b.began, b.open = time.Now(), len(b.groups)

@@ -18,7 +18,7 @@ type Sibling struct {
 }
 
 // Siblings returns what DGET answers at the Unix time now, in ms: every live version, sorted by
-// dot; if none is live, the increments that have survived, if any.
+// dot; if none is live, the increments that have survived, if any. c may have any form: the values are the bytes that it holds.
 func (c *Cell) Siblings(now int64) []Sibling {
 	if c == nil {
 		return nil

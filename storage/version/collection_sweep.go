@@ -18,7 +18,7 @@ type Stable struct {
 	Begin hlc.Timestamp // of a generation
 }
 
-// CommonHistory returns what all of the given copies of a collection have observed.
+// CommonHistory returns what all of the given copies of a collection have observed. They may have any form.
 func CommonHistory(copies []*Cell) Stable {
 	s := Stable{Dots: copies[0].observed(), Begin: math.MaxInt64}
 	for _, c := range copies {

@@ -10,6 +10,8 @@ import (
 // Edit applies an edit under a new dot. Results and errors are those of [Cell.Put]. A change
 // without a context replaces all that this cell holds of its field. An edit that leaves no
 // field deletes the key, or leaves it without fields, which reads the same.
+//
+// c is whole, or a head into which the changed fields are loaded, unless [Head.NeedsAll].
 func (c *Cell) Edit(m Mint, e Edit) (next *Cell, delta Mergeable, dot vclock.Dot, err error) {
 	if e.OnlyExpired || e.Sweep != nil {
 		return c.freeFields(m, &e)

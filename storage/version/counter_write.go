@@ -12,7 +12,7 @@ import (
 // Increment adds by to m.Actor's contribution. It returns the new cell, the delta, and the
 // number that a plain read now returns. It fails with [ErrNotInteger] or [ErrOverflow].
 //
-// Unless a live version shows, it first writes one that holds 0.
+// Unless a live version shows, it first writes one that holds 0. c is no excerpt: the value has to be read.
 func (c *Cell) Increment(m Mint, by int64) (next *Cell, delta Mergeable, number int64, err error) {
 	s, ok := c.Winner(m.Now)
 	if !ok {

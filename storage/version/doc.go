@@ -27,7 +27,7 @@
 //	Summary     a cell without values or fields   [Summary.Merge] takes a Summary
 //
 // A function that takes one of these types takes only that form. An exported function that takes a *Cell
-// takes any form, and sees the fields and bytes that are loaded. [Cell.Apply] merges into any form. The
+// takes any form unless its comment says otherwise, and sees the fields and bytes that are loaded. [Cell.Apply] merges into any form. The
 // types do not tell whether a head has the fields that a write or a merge needs: the caller loads those.
 // Nor do they tell a whole cell from a delta, and [Cell.Split] and [Cell.WithoutDead] need a whole cell.
 //

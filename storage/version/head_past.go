@@ -69,7 +69,8 @@ func (h Head) withHeadFields(fields []Field) Head {
 	return Head{h.withCollection(&coll)}
 }
 
-// PastCell returns the cell for the row of a spilled Past, which holds stored so far.
+// PastCell returns the cell for the row of a spilled Past, which holds stored so far. Like a [FieldCell], it has only
+// that one field.
 func PastCell(past Field, stored *Cell) *Cell {
 	return newCollectionCell(nil, nil, sorted.Union([]Field{past}, stored.fields(), compareFields, mergePasts), nil)
 }
