@@ -171,12 +171,27 @@ func (a *agingRun) age(rng *rand.Rand) {
 		a.runLifetime()
 	}
 	old := a.measureLifetimes(2)
+	for len(old) < maxOldReadings && len(growths(young, old)) > 0 {
+		old = append(old, a.measureLifetimes(1)...)
+	}
+	for _, growth := range growths(young, old) {
+		a.t.Error(growth)
+	}
+}
+
+// maxOldReadings are enough to meet a trough. An expired generation that is not dropped at once is stored until its sweep,
+// which in any age is so at the end of one lifetime in four. What grows with age has no trough.
+const maxOldReadings = 10
+
+// growths describes the measures whose best reading in old age is too far above their worst in youth.
+func growths(young, old []reading) (all []string) {
 	for m := range measures {
 		byMeasure := func(a, b reading) int { return a[m] - b[m] }
 		if was, is := slices.MaxFunc(young, byMeasure)[m], slices.MinFunc(old, byMeasure)[m]; is > agingFactor*was+agingSlack[m] {
-			a.t.Errorf("%v grow from %d to %d", m, was, is)
+			all = append(all, fmt.Sprintf("%v grow from %d to %d", m, was, is))
 		}
 	}
+	return all
 }
 
 // A key costs no more in old age than in youth, and its repairs, joins and leaves end while it is busy. Consecutive
