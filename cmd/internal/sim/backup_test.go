@@ -79,9 +79,11 @@ func (r *backupRun) runTransaction(client *Client, name string, rng *rand.Rand) 
 			key("account", from), key("receipts", from), key("account", to), key("receipts", to), amount, name)
 		r.noteTransfer(name, err)
 	default:
-		_, err = client.Transaction(
+		var replies []any
+		replies, err = client.Transaction(
 			[]string{"DECRBY", key("account", from), amount}, []string{"SADD", key("receipts", from), name},
 			[]string{"INCRBY", key("account", to), amount}, []string{"SADD", key("receipts", to), name})
+		err = firstError(append(replies, err)) // a one-phase commit that fails gives each command the error
 		r.noteTransfer(name, err)
 	}
 	// A transaction may be refused while its slot changes owners, with or without a backup.
@@ -202,6 +204,7 @@ func TestBackups(t *testing.T) {
 	const length = 6 * time.Second
 	slowLinks := []Step{{Fault: "slow n1 n5 30ms 60ms"}, {Fault: "slow n2 n4 30ms 60ms"}}
 	changes := []Step{{Fault: "start n6"}, {At: time.Second, Fault: "change n1 leave n5"}}
+	dies := []Step{{At: length/3 - 100*time.Millisecond, Fault: "freeze n3"}, {At: length / 3, Fault: "crash n3"}} // with requests in flight
 	run := func(name string, o Options, faults bool, length time.Duration, steps []Step) {
 		t.Run(name, func(t *testing.T) {
 			defer startWatchdog("the backups")()
@@ -211,7 +214,7 @@ func TestBackups(t *testing.T) {
 	}
 	run("slow links", Options{Seed: 1, SyncHigh: time.Millisecond}, false, length, slowLinks)
 	run("rebalancing", Options{Seed: 2, Tables: true}, false, length, changes)
-	run("a dead node", Options{Seed: 3, SyncHigh: time.Millisecond}, true, length, []Step{{At: length / 3, Fault: "crash n3"}})
+	run("a dead node", Options{Seed: 3, SyncHigh: time.Millisecond}, true, length, dies)
 	first, runs := uint64(1), 1
 	if *simSeed != 0 {
 		first, runs = *simSeed, *simRuns

@@ -61,8 +61,8 @@ func transact(client *Client, lines ...string) (any, Outcome) {
 		return nil, outcome(nil, err)
 	}
 	last := replies[len(replies)-1]
-	if said, ok := last.(redis.Error); ok {
-		return nil, outcome(nil, said)
+	if err := firstError([]any{last}); err != nil { // a one-phase commit that fails gives each command the error
+		return nil, outcome(nil, err)
 	}
 	return last, outcome(last, nil)
 }
