@@ -33,6 +33,9 @@ func TestTwoLeavesAtOnce(t *testing.T) {
 		if err := c.AwaitReady(); err != nil {
 			t.Fatal(err)
 		}
+		for _, other := range []string{"n1", "n3", "n4"} { // so neither n1 nor n2 hears of the other's change before its own
+			succeed(t, c.Fault("slow n2 "+other+" 20ms 20ms"))
+		}
 		var asked sync.WaitGroup
 		var said [2]string
 		for i := range said {
