@@ -92,6 +92,11 @@ func (g *group) admitCell(b *ApplyBatch, n int) error {
 		return version.ErrNotMergeable
 	}
 	if head, ok := here.AsHead(); ok {
+		if cell.IsCollection() && !cell.IsDelta { // all its rows may go to the log, and to a table, before the old rows are gone
+			if err := g.admitBytes(storage.Delete, 2*cell.Size()); err != nil {
+				return err
+			}
+		}
 		if here, err = g.loadForMerge(key, kc.Key.Slot, head, cell); err != nil {
 			return err
 		}
