@@ -130,17 +130,11 @@ func DecodeApplyFor(body []byte) ([]KeyedCell, storage.Purpose, error) {
 }
 
 func decodeApply(body []byte, flags byte) ([]KeyedCell, error) {
-	shared := len(body) <= maxSharedFrame
-	if shared {
-		body = bytes.Clone(body)
-	}
 	r := reader{Reader: codec.Read(body)}
 	r.Check(r.Byte() == flags)
-	cells := r.writes(shared)
+	cells := r.writes()
 	if len(r.Rest) > 0 && !r.Bad {
-		if !shared {
-			r.Rest = bytes.Clone(r.Rest)
-		}
+		r.Rest = r.own(r.Rest)
 		r.bases(cells)
 	}
 	return cells, r.end("cells to apply")
@@ -170,13 +164,26 @@ func MapKeys[T any](kind uint8, body []byte, f func(db uint8, key []byte) T) []T
 	return all
 }
 
-// The cells of a message of up to maxSharedFrame bytes share one copy of it. Those of a larger
-// message get a copy each, so that a cached cell never retains much more memory than its own.
-const maxSharedFrame = 4 << 10
+// Small cells of a message share copies of up to maxSharedBytes. A cell beyond maxSharedCell gets a copy of its
+// own. So a cached cell never retains much more memory than it takes.
+const maxSharedBytes, maxSharedCell = 4 << 10, 512
+
+// own returns a copy of b, which is a part of the message.
+func (r *reader) own(b []byte) []byte {
+	if len(b) > maxSharedCell {
+		return bytes.Clone(b)
+	}
+	if len(b) > cap(r.shared) {
+		r.shared = make([]byte, 0, min(len(b)+len(r.Rest), maxSharedBytes))
+	}
+	b = append(r.shared, b...)
+	r.shared = b[len(b):]
+	return slices.Clip(b)
+}
 
 // writes is cells for a message whose cells are to be stored. It refuses a summary too.
-func (r *reader) writes(shared bool) []KeyedCell {
-	cells := r.cells(shared)
+func (r *reader) writes() []KeyedCell {
+	cells := r.cells()
 	for i := range cells {
 		_, ok := cells[i].Cell.AsMergeable()
 		r.Check(ok)
@@ -184,22 +191,18 @@ func (r *reader) writes(shared bool) []KeyedCell {
 	return cells
 }
 
-// cells reads n and n × (key, cell). Unless the message's memory is shared,
-// every item gets its own.
-func (r *reader) cells(shared bool) []KeyedCell {
+// cells reads n and n × (key, cell). They do not alias the message.
+func (r *reader) cells() []KeyedCell {
 	cells := make([]KeyedCell, r.Count(minAppliedBytes))
 	for i := range cells {
-		item := *r
-		if !shared {
-			r.key()
-			r.Bytes()
-			item.Rest = bytes.Clone(item.Rest[:len(item.Rest)-len(r.Rest)])
+		from := r.Rest
+		r.key()
+		if r.Bytes(); r.Bad {
+			break
 		}
-		cells[i] = KeyedCell{Key: item.key(), Cell: item.cell(item.Bytes())}
-		if shared || item.Bad {
+		item := reader{Reader: codec.Read(r.own(from[:len(from)-len(r.Rest)]))}
+		if cells[i] = (KeyedCell{Key: item.key(), Cell: item.cell(item.Bytes())}); item.Bad {
 			*r = item
-		}
-		if r.Bad {
 			break
 		}
 	}
@@ -267,14 +270,10 @@ func AppendHinted(dst []byte, owner string, ignoreHintLimit bool, applied []byte
 
 // DecodeHint reads a KindHint request. The cells do not alias body.
 func DecodeHint(body []byte) (owner string, ignoreHintLimit bool, cells []KeyedCell, err error) {
-	shared := len(body) <= maxSharedFrame
-	if shared {
-		body = bytes.Clone(body)
-	}
 	r := reader{Reader: codec.Read(body)}
 	flags := r.Byte()
 	name := r.Bytes()
 	r.Check(flags&^flagIgnoreHintLimit == 0 && len(name) > 0 && len(name) <= maxOwnerName)
-	cells = r.writes(shared)
+	cells = r.writes()
 	return string(name), flags == flagIgnoreHintLimit, cells, r.end("hints to keep")
 }

@@ -84,7 +84,8 @@ func flagIf(is bool, flag byte) byte {
 // reader decodes a message.
 type reader struct {
 	codec.Reader
-	err error // why a cell cannot be decoded
+	err    error  // why a cell cannot be decoded
+	shared []byte // its capacity is for the next copies of cells: see own
 }
 
 // list reads n and n items, of which each takes at least so many bytes.

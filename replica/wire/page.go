@@ -114,7 +114,7 @@ func AppendPage(dst []byte, p Page) []byte {
 // DecodePage reads the answer to a KindScan request. It does not alias body.
 func DecodePage(body []byte) (p Page, err error) {
 	r := reader{Reader: codec.Read(body)}
-	p.Cells = r.cells(false)
+	p.Cells = r.cells()
 	p.Next = append(p.Next, r.Bytes()...)
 	return p, r.end("page of a scan")
 }

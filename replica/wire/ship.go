@@ -16,6 +16,6 @@ func AppendShipChecked(dst []byte, cells, dependencies []KeyedCell) []byte {
 // DecodeShipChecked reads a KindShipChecked request. The cells do not alias body.
 func DecodeShipChecked(body []byte) (cells, dependencies []KeyedCell, err error) {
 	r := reader{Reader: codec.Read(body)}
-	cells, dependencies = r.writes(false), r.cells(false)
+	cells, dependencies = r.writes(), r.cells()
 	return cells, dependencies, r.end("cells and their dependencies")
 }

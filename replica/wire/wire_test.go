@@ -83,7 +83,7 @@ func TestApplyRoundTrip(t *testing.T) {
 			return KeyedCell{Key: drawKey(t), Cell: drawCell(t)}
 		}), 0, 8).Draw(t, "cells")
 		if n := len(cells); n > 0 && rapid.Bool().Draw(t, "large") {
-			big, _, _, err := cells[0].Cell.Put(version.Mint{Actor: vclock.Actor{ID: 9}}, version.Write{Value: make([]byte, maxSharedFrame)})
+			big, _, _, err := cells[0].Cell.Put(version.Mint{Actor: vclock.Actor{ID: 9}}, version.Write{Value: make([]byte, maxSharedBytes)})
 			if err != nil {
 				t.Fatal(err)
 			}
