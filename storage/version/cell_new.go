@@ -21,13 +21,6 @@ func NewCell(versions []Version, contributions []Contribution) *Cell {
 	return c
 }
 
-// singleCell holds a cell and its only version in one allocation. Nearly every cell has one
-// version.
-type singleCell struct {
-	Cell
-	one [1]Version
-}
-
 // newSingle returns the cell that holds v alone.
 func newSingle(v Version) *Cell {
 	c := &singleCell{one: [1]Version{v}}
@@ -36,18 +29,26 @@ func newSingle(v Version) *Cell {
 	return &c.Cell
 }
 
-// singleCounter holds a counter in one allocation. Nearly every counter has one version, and one
-// contribution: that of its slot's leader.
-type singleCounter struct {
-	singleCell
-	contribution [1]Contribution
-}
-
 // newSingleCounter returns the cell that holds t and a copy of v.
 func newSingleCounter(v *Version, t Contribution) *Cell {
-	c := &singleCounter{contribution: [1]Contribution{t}}
-	c.one[0], c.Versions, c.Contributions = *v, c.one[:], c.contribution[:]
-	c.encode()
+	c := new(struct {
+		singleCounter
+		buf [80]byte
+	})
+	c.one[0], c.contribution[0] = *v, t
+	c.Versions, c.Contributions = c.one[:], c.contribution[:]
+	c.encodeIn(c.buf[:0], false)
+	return &c.Cell
+}
+
+// newIncrement returns the cell that holds t alone.
+func newIncrement(t Contribution) *Cell {
+	c := new(struct {
+		increment
+		buf [56]byte
+	})
+	c.contribution[0], c.Contributions = t, c.contribution[:]
+	c.encodeIn(c.buf[:0], false)
 	return &c.Cell
 }
 
@@ -69,15 +70,6 @@ func newCollectionCell(versions []Version, contributions []Contribution, fields 
 	}
 	c.encode()
 	return c
-}
-
-// collectionCell holds a collection, its only version and its only count in one allocation.
-// Nearly every collection has one of each.
-type collectionCell struct {
-	Cell
-	one        [1]Version
-	collection Collection
-	kinds      [1]kindCount
 }
 
 // newCollectionCellOf returns a cell of one version that is not encoded yet. It copies coll's

@@ -152,8 +152,8 @@ const (
 type decoder struct {
 	codec.Reader
 	actors  []vclock.Actor
-	pairs   []vclock.Pair // unused memory for dot sets
-	compact bool          // see encoder
+	spare   spare
+	compact bool // see encoder
 }
 
 // items reads a count of items of at least size bytes each, and returns a slice of that length,
@@ -219,23 +219,12 @@ func (d *decoder) past() vclock.DotSet {
 	if d.compact {
 		return d.clock()
 	}
-	p := d.newPairs(d.Count(minPairBytes))
+	p := take(&d.spare.pairs, d.Count(minPairBytes))
 	for i := range p {
 		p[i] = vclock.Pair{Actor: d.actor(), Base: d.counter()}
 		p[i].Extra = d.ranges(p[i].Base, d.Count(minRangeBytes))
 		p[i].Time = d.time()
 		d.Check(p[i].Highest() > 0 && (i == 0 || p[i-1].Actor.Compare(p[i].Actor) < 0))
-	}
-	return p
-}
-
-// newPairs returns n pairs for the caller to overwrite, or nil if n is 0.
-func (d *decoder) newPairs(n int) (p []vclock.Pair) {
-	if n > len(d.pairs) {
-		return make([]vclock.Pair, n)
-	}
-	if n > 0 {
-		p, d.pairs = d.pairs[:n:n], d.pairs[n:]
 	}
 	return p
 }

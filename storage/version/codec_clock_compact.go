@@ -161,7 +161,7 @@ func (d *decoder) nodes(n uint64, timed, all bool) vclock.DotSet {
 	if d.Check(n <= uint64(len(d.Rest))); d.Bad || n == 0 {
 		return nil
 	}
-	p := make(vclock.DotSet, 0, n)
+	p := vclock.DotSet(take(&d.spare.pairs, int(n))[:0])
 	for uint64(len(p)) < n && !d.Bad {
 		a := d.actor()
 		d.Check(len(p) == 0 || p[len(p)-1].Actor.ID < a.ID)

@@ -87,14 +87,11 @@ func (d *decoder) fields(c *Collection, format byte) {
 // join reads n fields, and merges them with past, the fields that have a Past. It works in
 // place in past for as long as every field read is among them, as in a delta.
 func (d *decoder) join(past []Field, n int) []Field {
-	if n == 1 && len(past) == 0 { // a small cell: one allocation will do
-		one := new(singleField)
-		f := &one.fields[0]
-		*f = d.name()
-		f.Live = slices.Clip(d.versions(f, one.live[:0]))
-		return one.fields[:]
+	out, inPlace := past[:0], len(past) > 0
+	if !inPlace {
+		out = d.spare.takeFields(n)[:0]
 	}
-	out, inPlace, versions := past[:0], true, make([]FieldVersion, 0, n)
+	versions := take(&d.spare.live, n)[:0]
 	for i := 0; i < n && !d.Bad; i++ {
 		f := d.name()
 		for d.Check(i == 0 || d.Bad || compareFields(&out[len(out)-1], &f) < 0); len(past) > 0 && compareFields(&past[0], &f) < 0; past = past[1:] {
@@ -173,7 +170,7 @@ func (c *Cell) meta(e *encoder) {
 // collection reads what meta has appended. It leaves in c the fields that have a Past.
 func (d *decoder) collection(c *Collection, versions []Version) {
 	c.Missing = d.missing(versions)
-	c.Fields = items[Field](d, minFieldBytes+1)
+	c.Fields = d.spare.takeFields(d.Count(minFieldBytes + 1))
 	for i := range c.Fields {
 		f, other := d.name(), uint64(0)
 		if f.Past, other = d.dots(); other == asInMissing {

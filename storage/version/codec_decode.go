@@ -14,7 +14,7 @@ import (
 
 // DecodeCell decodes a complete encoding. The cell aliases b, which must not change afterwards.
 // It fails with [ErrCorrupt], and returns nil for no bytes.
-func DecodeCell(b []byte) (*Cell, error) { return decodeCell(b, nil, nil) }
+func DecodeCell(b []byte) (*Cell, error) { return decodeCell(b, nil) }
 
 // DecodeStored is DecodeCell for a key's row, which may hold an outline.
 func DecodeStored(b []byte) (*Cell, error) {
@@ -36,10 +36,10 @@ func (buf *CellBuffer) Decode(b []byte) (*Cell, error) {
 		return DecodeOutline(b)
 	}
 	buf.cell = singleCell{}
-	return decodeCell(b, &buf.cell, buf.past[:])
+	return decodeCell(b, buf)
 }
 
-func decodeCell(b []byte, reuse *singleCell, pairs []vclock.Pair) (*Cell, error) {
+func decodeCell(b []byte, buf *CellBuffer) (*Cell, error) {
 	if len(b) == 0 {
 		return nil, nil
 	}
@@ -56,17 +56,21 @@ func decodeCell(b []byte, reuse *singleCell, pairs []vclock.Pair) (*Cell, error)
 		return nil, fmt.Errorf("%w: digest mismatch", ErrCorrupt)
 	}
 	collected := b[0] != formatCell && b[0] != formatLongClock
-	cell, one := emptyCell(collected, reuse)
-	cell.enc, cell.digest = b, digest
 	table := actorTables.Get().(*[actorTableSize]vclock.Actor)
 	defer actorTables.Put(table)
-	d := decoder{Reader: codec.Read(meta), actors: table[:0], pairs: pairs, compact: b[0] != formatCell}
+	d := decoder{Reader: codec.Read(meta), actors: table[:0], compact: b[0] != formatCell}
 	d.actorTable()
-	if n := d.Count(minVersionBytes); n == 1 {
-		cell.Versions = one
-	} else if n > 1 {
-		cell.Versions = make([]Version, n)
+	var cell *Cell
+	n := d.Count(minVersionBytes)
+	switch {
+	case collected:
+		cell, d.spare = emptyCollection(n, b)
+	case buf != nil:
+		cell, d.spare = &buf.cell.Cell, spare{versions: buf.cell.one[:], pairs: buf.past[:]}
+	default:
+		cell, d.spare = emptyString(n, meta)
 	}
+	cell.Versions, cell.enc, cell.digest = take(&d.spare.versions, n), b, digest
 	for i := range cell.Versions {
 		d.version(&cell.Versions[i])
 		d.Check(i == 0 || cell.Versions[i-1].Dot.Compare(cell.Versions[i].Dot) < 0)
@@ -93,21 +97,6 @@ func decodeCell(b []byte, reuse *singleCell, pairs []vclock.Pair) (*Cell, error)
 	return cell, nil
 }
 
-// emptyCell returns a cell, and a slice in the same allocation for a single version.
-// A string's cell is reuse, unless that is nil.
-func emptyCell(collected bool, reuse *singleCell) (c *Cell, one []Version) {
-	if !collected {
-		if reuse == nil {
-			reuse = new(singleCell)
-		}
-		return &reuse.Cell, reuse.one[:]
-	}
-	s := new(collectionCell)
-	s.collection.kinds = s.kinds[:0]
-	s.Collection = &s.collection
-	return &s.Cell, s.one[:]
-}
-
 func (d *decoder) version(v *Version) {
 	v.Dot = vclock.Dot{Actor: d.actor(), Counter: d.counter()}
 	v.Time = d.time()
@@ -130,7 +119,7 @@ func (d *decoder) version(v *Version) {
 }
 
 func (d *decoder) contributions() []Contribution {
-	contributions := items[Contribution](d, minContributionBytes)
+	contributions := take(&d.spare.contributions, d.Count(minContributionBytes))
 	for i := range contributions {
 		t := Contribution{Actor: d.actor(), Count: d.counter(), Sum: d.Int()}
 		d.base(&t)

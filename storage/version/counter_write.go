@@ -43,7 +43,7 @@ func (c *Cell) Increment(m Mint, by int64) (next *Cell, delta Mergeable, number 
 	if made != nil {
 		delta = Mergeable{made.withContributions([]Contribution{own})}
 	} else {
-		delta = Mergeable{NewCell(nil, []Contribution{own})}
+		delta = Mergeable{newIncrement(own)}
 	}
 	return c.mergeContribution(own), delta, number + by, nil
 }
