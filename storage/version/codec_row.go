@@ -3,6 +3,7 @@ package version
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version/vclock"
@@ -23,7 +24,11 @@ func FieldCell(f Field) *Cell {
 	if f.Past = nil; f.empty() {
 		return nil
 	}
-	c := new(fieldCell)
+	c := new(struct {
+		fieldCell
+		live [1]FieldVersion
+	})
+	f.Live, c.collection.owned = slices.Clip(append(c.live[:0], f.Live...)), true
 	c.setField(f)
 	c.encode()
 	return &c.Cell

@@ -33,9 +33,9 @@ func TestAllocationsOfAWrite(t *testing.T) {
 		command        func(name string) []any
 		objects, bytes float64
 	}{
-		{func(name string) []any { return []any{"SET", "s" + name, value} }, 24, 4000},
-		{func(name string) []any { return []any{"INCR", "n" + name} }, 37, 5200},
-		{func(name string) []any { return []any{"HSET", "hash", name, value} }, 65, 16000},
+		{func(name string) []any { return []any{"SET", "s" + name, value} }, 17, 4000},
+		{func(name string) []any { return []any{"INCR", "n" + name} }, 24, 4800},
+		{func(name string) []any { return []any{"HSET", "hash", name, value} }, 62, 16000},
 		{func(string) []any { return []any{"LPUSH", "list", value} }, 38, 11000},
 	} {
 		write := func() error {
@@ -65,6 +65,7 @@ func TestAllocationsOfAWrite(t *testing.T) {
 				objects, bytes = min(objects, (objectsAfter-objectsBefore)/requests), min(bytes, (bytesAfter-bytesBefore)/requests)
 			}
 		}
+		t.Logf("%s allocates %.1f times and %.0f bytes", w.command("")[0], objects, bytes)
 		if objects <= 0 || objects > w.objects || bytes > w.bytes {
 			t.Errorf("%s allocates %.1f times and %.0f bytes, want at most %.0f and %.0f", w.command("")[0], objects, bytes, w.objects, w.bytes)
 		}
