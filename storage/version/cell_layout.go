@@ -9,8 +9,9 @@ import (
 // Nearly all cells have one of a few layouts. This file puts the parts of such a cell into one allocation. Any other
 // cell begins with one of these too, and allocates the parts that do not fit.
 //
-// A cell that is derived from another one may alias some parts of it, and then retains all of it. So a part that
-// outlives its cell in the cache, as the clock of a delta does in a head, has an allocation of its own.
+// A cell that is derived from another one may alias its clock or its contributions, and then retains their whole
+// allocation, with the encoding. So these parts stay apart in a long cell, whose outline may be cached, and in the
+// delta of a collection, whose clock lives on in a head.
 
 // singleCell is a cell with one version.
 type singleCell struct {
@@ -76,9 +77,12 @@ func take[T any](spare *[]T, n int) (items []T) {
 	return items
 }
 
-// emptyString returns the cell into which a string or a counter with n versions is decoded.
-func emptyString(n int, meta []byte) (*Cell, spare) {
+// emptyString returns the cell into which a string or a counter with n versions is decoded from enc.
+func emptyString(n int, enc, meta []byte) (*Cell, spare) {
 	switch {
+	case len(enc) > maxFullStateBytes:
+		c := new(singleCell)
+		return &c.Cell, spare{versions: c.one[:]}
 	case n == 0:
 		c := new(increment)
 		return &c.Cell, spare{contributions: c.contribution[:]}

@@ -68,7 +68,7 @@ func decodeCell(b []byte, buf *CellBuffer) (*Cell, error) {
 	case buf != nil:
 		cell, d.spare = &buf.cell.Cell, spare{versions: buf.cell.one[:], pairs: buf.past[:]}
 	default:
-		cell, d.spare = emptyString(n, meta)
+		cell, d.spare = emptyString(n, b, meta)
 	}
 	cell.Versions, cell.enc, cell.digest = take(&d.spare.versions, n), b, digest
 	for i := range cell.Versions {
