@@ -92,7 +92,8 @@ func (g *group) admitCell(b *ApplyBatch, n int) error {
 		return version.ErrNotMergeable
 	}
 	if head, ok := here.AsHead(); ok {
-		if cell.IsCollection() && !cell.IsDelta { // all its rows may go to the log, and to a table, before the old rows are gone
+		// A whole copy may write all its rows to the log, and to a table, before the old rows are gone.
+		if cell.IsCollection() && !cell.IsDelta && !here.Covers(kc.Cell) {
 			if err := g.admitBytes(storage.Delete, 2*cell.Size()); err != nil {
 				return err
 			}
