@@ -51,7 +51,7 @@ const (
 )
 
 const (
-	errFieldExpiry = command.Fault("ERR a field has no expiry of its own: use EXPIRE on the key")
+	errFieldExpiry = command.Fault("ERR DPUT cannot set the expiry of a field: use HEXPIRE, or EXPIRE on the key")
 	errNoContext   = command.Fault("ERR DDEL needs CONTEXT and the context that DGET returned: it deletes what you have seen")
 )
 
