@@ -30,6 +30,7 @@ func sameUnit(a, b *command.Call) bool {
 }
 
 // placeUnit adds the spots of a unit's calls. They get the first wave that suits all of their keys.
+// A command with one key, such as DPUT, is a unit of one call, which takes the default case and no transaction.
 func (p *Pipeline) placeUnit(calls []command.Call, where placement) {
 	at, writes := spot{inUnit: len(calls) > 1 || p.readsAtLeader}, calls[0].Class != command.Reading
 	var err error

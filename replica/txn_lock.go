@@ -22,7 +22,7 @@ type slotLocks struct {
 
 // deferWork queues w for later if it is a transaction's step, or an update to a locked slot,
 // and reports whether it did. A step takes the locks on its slots. A shared update is refused
-// instead of queued.
+// instead of queued. While no slot is locked, a plain write passes.
 func (s *slotLocks) deferWork(w *work) bool {
 	b := w.update
 	switch {

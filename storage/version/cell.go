@@ -168,6 +168,7 @@ func (c *Cell) expiries() []Field {
 	return nil
 }
 
+// isSimple is the stored result of looksSimple, so only a whole collection is simple.
 func (c *Cell) isSimple() bool { return c.Collection != nil && c.simple }
 
 // looksSimple reports whether the cell is a whole collection with one version, whose clock is

@@ -102,7 +102,7 @@ func (c *Collection) begin() (begin hlc.Timestamp, ok bool) {
 	return beginOf(&c.Fields[0])
 }
 
-// isEmpty reports whether no field is stored in a row of its own.
+// isEmpty reports whether the collection has no live field and no counter, so that a head would have no rows.
 func (c *Collection) isEmpty() bool {
 	return c.counters == 0 && !c.hasFields()
 }
@@ -143,6 +143,7 @@ func (c *Collection) toggleField(f *Field, by int32, begin hlc.Timestamp) {
 	c.countField(f, by, begin)
 }
 
+// countField adds a field to the aggregates, or with by = -1 takes it out.
 func (c *Collection) countField(f *Field, by int32, begin hlc.Timestamp) {
 	if len(f.Live)+len(f.Contributions) == 0 {
 		return // the field has only a Past

@@ -8,7 +8,8 @@ import (
 )
 
 // View is what plain commands see of a collection: the visible fields, each with its newest
-// value. It is valid only for the time that it was made for.
+// value. It is valid only for the time that it was made for. The view of a whole cell has all fields. That of a
+// head has those that are loaded, or reads them from a [Source].
 type View struct {
 	Kind       Kind
 	metadata   int32 // of the n fields, those of a stream that are not entries
@@ -134,7 +135,7 @@ func (v View) Get(name []byte) (value []byte, ok bool) {
 // maxStackName is the longest name that is looked up without an allocation.
 const maxStackName = 128
 
-// field returns a field, visible or not, or nil.
+// field returns a loaded field, visible or not, or nil. It does not read the source.
 func (v *View) field(name []byte) *Field {
 	var buf [maxStackName]byte
 	f := namedField(append(append(buf[:0], byte(v.Kind)), name...))

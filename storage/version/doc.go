@@ -26,9 +26,11 @@
 //	            an outline has none
 //	Summary     a cell without values or fields   [Summary.Merge] takes a Summary
 //
-// A function that takes one of these types takes only that form. An exported function that takes a *Cell
-// takes any form unless its comment says otherwise, and sees the fields and bytes that are loaded. [Cell.Apply] merges into any form. The
-// types do not tell whether a head has the fields that a write or a merge needs: the caller loads those.
+// A function that takes one of these types takes only that form. Any function, exported or not, that takes a *Cell
+// or its [Collection] takes any form unless its comment says otherwise, and sees the fields and bytes that are loaded. A
+// [View] is of a whole cell or a head. [Cell.Apply] merges into any form.
+//
+// The types do not tell whether a head has the fields that a write or a merge needs: the caller loads those.
 // Nor do they tell a whole cell from a delta, and [Cell.Split] and [Cell.WithoutDead] need a whole cell.
 //
 // # Reading order
