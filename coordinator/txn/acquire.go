@@ -170,7 +170,9 @@ func (t *twoPhase) sendPrepare(l *leader, kind MessageKind) error {
 	case r.State == StateFailed:
 		return &route.NoQuorumError{Op: "transaction", Need: 1, Why: r.Reason}
 	case r.State != locktable.Granted:
-		l.refused = r.State == stateElsewhere
+		if r.State == stateElsewhere {
+			l.refused, l.cannotStore = true, r.Reason
+		}
 		return ErrRetry
 	}
 	l.writes, l.minter, l.notFree = append(l.writes, r.Writes...), r.minter, r.notFree

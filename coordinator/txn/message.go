@@ -70,7 +70,7 @@ const stateNeverLed = StateRefused + 1
 const stateHasLed = stateNeverLed + 1
 
 // stateElsewhere says that the participant has prepared nothing, and another owner of the slots
-// has to lead them: it is not an owner in its own ring, or lacks a large key.
+// has to lead them: it is not an owner in its own ring, or lacks a large key. With a Reason, it cannot store.
 const stateElsewhere = stateHasLed + 1
 
 // stateForWorkspace is on the wire only. It begins the Granted response to a message with forWorkspace.
@@ -79,7 +79,7 @@ const stateForWorkspace = stateElsewhere + 1
 // Response is a participant's answer to a Message.
 type Response struct {
 	State  locktable.State
-	Reason string           // of StateFailed and StateRefused
+	Reason string           // of StateFailed, StateRefused and stateElsewhere
 	Writes []wire.KeyedCell // what the message's commands have written
 	rivals []string         // of a granted msgLead: the nodes that may lead the slots
 

@@ -82,6 +82,8 @@ func (p *Participant) failedResponse(node string, err error) Response {
 		return Response{State: StateRefused, Reason: route.PanicReply(err)}
 	case budget.IsRefusal(err):
 		return Response{State: StateRefused, Reason: string(command.RefusalReply(err))}
+	case route.RefusedLocally(err) && (node == "" || p.peers.Speaks(node, peer.VersionDrains)):
+		return Response{State: stateElsewhere, Reason: failureReason(err)}
 	case !behind && !errors.Is(err, route.ErrNotOwner):
 		return Response{State: StateFailed, Reason: failureReason(err)}
 	case node == "" || p.peers.Speaks(node, peer.VersionElsewhere):

@@ -7,24 +7,31 @@ import (
 
 // refusals are, by slot, the nodes that have answered a transaction with stateElsewhere. Its next
 // attempts go to the other owners, which then request the slots' leadership as after any change.
-type refusals struct{ bySlot map[uint16][]string }
+type refusals struct {
+	bySlot      map[uint16][]string
+	cannotStore string // why the last of them has refused, if it cannot store
+}
 
 // add records that a leader has refused its slots.
 func (r *refusals) add(l *leader) {
 	if r.bySlot == nil {
 		r.bySlot = map[uint16][]string{}
 	}
+	r.cannotStore = l.cannotStore
 	for _, slot := range l.slots {
 		r.bySlot[slot] = append(r.bySlot[slot], l.node)
 	}
 }
 
 // route returns the node that is to lead a slot. Once all owners have refused it, they are tried
-// again: no stand-in replaces owners that can be reached.
+// again, unless the cause is a disk: no stand-in replaces owners that can be reached.
 func (r *refusals) route(router *route.Router, slot uint16) (node string, err error) {
 	if refused := r.bySlot[slot]; len(refused) > 0 {
 		if node, standIn, err := router.RouteAround(slot, command.RMW, refused); err == nil && !standIn {
 			return node, nil
+		}
+		if r.cannotStore != "" {
+			return "", &route.NoQuorumError{Op: "transaction", Need: 1, Why: r.cannotStore}
 		}
 		delete(r.bySlot, slot)
 	}

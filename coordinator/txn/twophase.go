@@ -142,11 +142,13 @@ type leader struct {
 	slots    []uint16
 	locked   int    // how many of slots are locked
 	asked    bool   // it may hold locks
-	refused  bool   // it has answered stateElsewhere
 	messages uint64 // how many messages it has granted
 	minter   replica.Minter
 	notFree  []uint16       // the slots that it has left out of msgLockFree
 	shipped  shippedOutcome // of the current batch
+
+	refused     bool   // it has answered stateElsewhere
+	cannotStore string // the Reason of that answer
 
 	writes  []wire.KeyedCell      // prepared
 	counted int                   // how many of writes are in the transaction's size

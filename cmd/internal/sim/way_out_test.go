@@ -540,3 +540,22 @@ func TestWayOutOfBacklog(t *testing.T) {
 		s.want("eu3", "DEL stream moved due", "(integer) 3")
 	})
 }
+
+// A node with a full disk tries itself as slot leader again after a while. Its refusal sends a transaction on to the
+// next owner, as it does a single command.
+func TestTransactionsPassOneFullDisk(t *testing.T) {
+	for _, node := range []string{"eu1", "eu3"} {
+		inSite(t, 3, withMinFreeDisk, func(s *siteRun) {
+			free := s.fillDisk("eu3")
+			time.Sleep(2 * time.Second)
+			for n := range 20 {
+				s.want(node, fmt.Sprintf("MSET a%d 1 b%[1]d 2", n), "OK")
+				time.Sleep(time.Second)
+				s.want(node, fmt.Sprint("EVAL return(redis.call('INCR',KEYS[1])) 1 c", n), "(integer) 1")
+				time.Sleep(time.Second)
+			}
+			free()
+			succeed(t, s.AwaitSettled())
+		})
+	}
+}
