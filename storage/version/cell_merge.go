@@ -55,15 +55,16 @@ func merge(a, b *Cell) *Cell {
 }
 
 // mergeContribution returns c merged with t: c itself if it has t, or a later state of it.
+// c is a string with one version, and has no [Collection].
 func (c *Cell) mergeContribution(t Contribution) *Cell {
 	held := c.contributionOf(t.Actor)
 	switch {
 	case held != nil && compareContributions(*held, t) >= 0:
 		return c
-	case held != nil && len(c.Contributions) == 1 && len(c.Versions) == 1 && c.Collection == nil:
+	case held != nil && len(c.Contributions) == 1:
 		return newSingleCounter(&c.Versions[0], t)
 	}
-	return c.withContributions(mergeContributions(c.Contributions, []Contribution{t}))
+	return NewCell(slices.Clone(c.Versions), mergeContributions(c.Contributions, []Contribution{t}))
 }
 
 // MergeAll merges cells pairwise, as a tree. Merging them one by one would copy each field of a

@@ -52,11 +52,12 @@ func newIncrement(t Contribution) *Cell {
 	return &c.Cell
 }
 
-func (c *Cell) withContributions(contributions []Contribution) *Cell {
-	if c.Collection == nil {
-		return NewCell(slices.Clone(c.Versions), contributions)
+// withContribution returns the delta of a [Cell.Put], which has no contributions, with t.
+func (m Mergeable) withContribution(t Contribution) Mergeable {
+	if m.Collection == nil {
+		return Mergeable{newSingleCounter(&m.Versions[0], t)}
 	}
-	return newCollectionCell(slices.Clone(c.Versions), contributions, c.Fields, c.Missing)
+	return Mergeable{newCollectionCell(slices.Clone(m.Versions), []Contribution{t}, m.Fields, m.Missing)}
 }
 
 // newCollectionCell returns a cell with fields. The slices are sorted. It takes ownership of versions.

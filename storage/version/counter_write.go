@@ -12,7 +12,7 @@ import (
 // Increment adds by to m.Actor's contribution. It returns the new cell, the delta, and the
 // number that a plain read now returns. It fails with [ErrNotInteger] or [ErrOverflow].
 //
-// Unless a live version shows, it first writes one that holds 0. c is no excerpt: the value has to be read.
+// Unless a live version shows, it first writes one that holds 0. c is whole, or a head unless [Head.NeedsAll].
 func (c *Cell) Increment(m Mint, by int64) (next *Cell, delta Mergeable, number int64, err error) {
 	s, ok := c.Winner(m.Now)
 	if !ok {
@@ -22,14 +22,14 @@ func (c *Cell) Increment(m Mint, by int64) (next *Cell, delta Mergeable, number 
 	if number, isNumber = codec.ParseInteger(s.Value); !isNumber {
 		return nil, Mergeable{}, 0, ErrNotInteger
 	}
-	var made *Cell
+	var made Mergeable
 	was := c
 	if w, needed := c.baseOfIncrement(m, s, ok); needed {
 		next, d, _, err := c.Put(m, w)
 		if err != nil {
 			return nil, Mergeable{}, 0, err
 		}
-		c, made, s.Version = next, d.cell, &d.Versions[0]
+		c, made, s.Version = next, d, &d.Versions[0]
 	}
 	if by > 0 && number > math.MaxInt64-by || by < 0 && number < math.MinInt64-by {
 		return nil, Mergeable{}, 0, ErrOverflow
@@ -40,15 +40,16 @@ func (c *Cell) Increment(m Mint, by int64) (next *Cell, delta Mergeable, number 
 	} else if m.Rule == Initial && s.Version.Expiry != 0 {
 		own.Expiry, own.Renewed = s.Version.Expiry, s.Version.Time
 	}
-	if made != nil {
-		delta = Mergeable{made.withContributions([]Contribution{own})}
+	if made.cell != nil {
+		delta = made.withContribution(own)
 	} else {
 		delta = Mergeable{newIncrement(own)}
 	}
-	return c.mergeContribution(own), delta, number + by, nil
+	return was.Apply(delta), delta, number + by, nil
 }
 
 // baseOfIncrement returns the version that has to be written before an increment of s, if any.
+// c is as for [Cell.Increment].
 func (c *Cell) baseOfIncrement(m Mint, s Sibling, exists bool) (w Write, needed bool) {
 	switch {
 	case !exists:

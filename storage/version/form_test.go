@@ -90,6 +90,39 @@ func TestMergeIsCommutativeForAllThatItAccepts(t *testing.T) {
 	})
 }
 
+// A string's write may meet a head, because a collection is its sibling. It then has the result that it
+// has on the whole cell, and that its delta has on the other replicas (invariant: convergent merge).
+func TestWritesOfStringsToHeads(t *testing.T) {
+	t.Parallel()
+	writes := map[string]func(*Cell, Mint) (next *Cell, delta Mergeable, _ any, _ error){
+		"put":       func(c *Cell, m Mint) (*Cell, Mergeable, any, error) { return c.Put(m, Write{Value: []byte("v")}) },
+		"increment": func(c *Cell, m Mint) (*Cell, Mergeable, any, error) { return c.Increment(m, 1) },
+		"renewal":   func(c *Cell, m Mint) (*Cell, Mergeable, any, error) { return c.Renew(m, m.Now+5, false) },
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		whole, _, _, _ := (*Cell)(nil).Edit(mintAt(0, 1), Edit{Kind: Hash, Changes: []FieldChange{{Name: []byte("first"), Value: []byte("v")}}})
+		for step := range rapid.IntRange(0, 4).Draw(t, "steps") {
+			whole = whole.Apply(drawWrite(t, whole, mintAt(0, int64(2+step))))
+		}
+		_, sibling, _, _ := (*Cell)(nil).Put(mintAt(1, 10), Write{Value: []byte("5")})
+		whole, m := whole.Apply(sibling), mintAt(2, 11)
+		if !whole.HasFields() || !whole.CanSplit() {
+			t.Skip()
+		}
+		head, _ := whole.Split(2)
+		if head.NeedsAll(m.Now, nil, nil) {
+			t.Skip()
+		}
+		for name, write := range writes {
+			want, _, _, _ := write(whole, m)
+			got, delta, _, err := write(head.Cell(), m)
+			if err != nil || got.Digest() != want.Digest() || whole.Apply(delta).Digest() != want.Digest() {
+				t.Fatalf("the %s gives\n%x, want the head of\n%x: %v", name, got.Bytes(), want.Bytes(), err)
+			}
+		}
+	})
+}
+
 // Each conversion accepts only its own form.
 func TestConversionsCheckTheForm(t *testing.T) {
 	t.Parallel()

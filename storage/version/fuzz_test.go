@@ -40,7 +40,7 @@ func FuzzDecodeCell(f *testing.F) {
 			mergeAny(c.Summarize().Cell(), h) // of a head that comes from elsewhere, nothing else is asked
 			return
 		}
-		again, err := DecodeCell(c.withContributions(c.Contributions).Bytes())
+		again, err := DecodeCell(newCollectionCell(slices.Clone(c.Versions), c.Contributions, c.fields(), c.Context().Missing).Bytes())
 		if err != nil {
 			t.Fatal(err)
 		}
