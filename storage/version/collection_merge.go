@@ -56,17 +56,21 @@ func (a deltaParts) join(b deltaParts) deltaParts {
 	}
 }
 
-// encode takes ownership of the versions, so a must come from join.
+// encode takes ownership of the versions, so a must come from several deltas.
 func (a deltaParts) encode() *Cell {
 	return newDelta(a.versions, a.contributions, a.fields, clockOf(a.versions).Without(a.observed))
 }
 
 // joinDeltas merges one or more deltas of collections, as a tree.
 func joinDeltas(deltas []Mergeable) deltaParts {
-	if half := len(deltas) / 2; half > 0 {
-		return joinDeltas(deltas[:half]).join(joinDeltas(deltas[half:]))
+	if len(deltas) == 1 {
+		return partsOf(deltas[0].cell)
 	}
-	return partsOf(deltas[0].cell)
+	if joined, ok := joinConsecutiveEdits(deltas); ok {
+		return joined
+	}
+	half := len(deltas) / 2
+	return joinDeltas(deltas[:half]).join(joinDeltas(deltas[half:]))
 }
 
 // State converts a delta to the state of a replica that has received nothing else. It returns a cell

@@ -36,13 +36,39 @@ func (c *Cell) isOneWrite() bool {
 	return c.isDelta() && len(c.Versions) == 1 && vclock.Equal(c.Missing, c.Versions[0].Past)
 }
 
+// joinConsecutiveEdits is joinDeltas for the usual pipeline: each edit has seen exactly the one before it, and
+// changes other fields. So the last version replaces the others, and all fields survive.
+func joinConsecutiveEdits(deltas []Mergeable) (_ deltaParts, ok bool) {
+	var last *Version
+	n := 0
+	for _, d := range deltas {
+		if !d.isEdit() || last != nil && !d.Versions[0].follows(last) {
+			return deltaParts{}, false
+		}
+		last, n = &d.Versions[0], n+len(d.Fields)
+	}
+	fields := make([]Field, 0, n)
+	for _, d := range deltas {
+		fields = append(fields, d.Fields...)
+	}
+	if fields = Sorted(fields); len(fields) < n {
+		return deltaParts{}, false
+	}
+	return deltaParts{versions: []Version{*last}, fields: fields, observed: last.Clock().Without(deltas[0].Missing)}, true
+}
+
+// follows reports whether v's writer had seen exactly w and its causal past.
+func (v *Version) follows(w *Version) bool {
+	return vclock.EqualWith(v.Past, w.Past, w.Dot) && !v.Past.Contains(v.Dot)
+}
+
 // applyNextEditToHead is applyNextEdit for a head into which d's fields are loaded.
 func (h Head) applyNextEditToHead(d Mergeable) (next *Cell, ok bool) {
 	if !d.isEdit() || len(h.Versions) != 1 || len(h.Contributions)+len(h.Missing) > 0 || len(h.Fields) > len(h.expiries()) {
 		return nil, false
 	}
 	v, was := &d.Versions[0], &h.Versions[0]
-	if v.Kind() != was.Kind() || !vclock.EqualWith(v.Past, was.Past, was.Dot) || v.Past.Contains(v.Dot) {
+	if v.Kind() != was.Kind() || !v.follows(was) {
 		return nil, false
 	}
 	begin, ok := h.begin()
@@ -154,7 +180,7 @@ func sameFieldVersion(v, w FieldVersion) bool {
 // isSeenBy reports whether v's writer had seen exactly the cell's writes, and all fields have
 // observed them.
 func (c *Cell) isSeenBy(v *Version) bool {
-	return c.isSimple() && vclock.EqualWith(v.Past, c.Versions[0].Past, c.Versions[0].Dot) && !v.Past.Contains(v.Dot)
+	return c.isSimple() && v.follows(&c.Versions[0])
 }
 
 // From manyFields fields on, a merge first checks whether it can adopt a cell without copying

@@ -199,13 +199,26 @@ func TestMergeAllEqualsMerge(t *testing.T) {
 		if len(deltas) < 3 {
 			t.Skip()
 		}
-		some := rapid.SliceOfN(rapid.SampledFrom(deltas), 3, 12).Draw(t, "deltas")
-		var want Mergeable
-		for _, d := range some {
-			want = Merge(want, d)
-		}
-		if got := MergeAll(some); !bytes.Equal(got.Bytes(), want.Bytes()) {
-			t.Fatalf("together they give\n%x, and one by one\n%x", got.Bytes(), want.Bytes())
+		checkMergeAll(t, rapid.SliceOfN(rapid.SampledFrom(deltas), 3, 12).Draw(t, "deltas"))
+
+		var pipeline []Mergeable
+		c := Merge(mergeableOf(replicas[0]), rapid.SampledFrom(sent).Draw(t, "message")).State()
+		for step := range 12 {
+			delta := drawWrite(t, c, mintAt(0, int64(61+step)))
+			if c = c.Apply(delta).State(); delta.isDelta() {
+				pipeline = append(pipeline, delta)
+				checkMergeAll(t, pipeline)
+			}
 		}
 	})
+}
+
+func checkMergeAll(t *rapid.T, deltas []Mergeable) {
+	var want Mergeable
+	for _, d := range deltas {
+		want = Merge(want, d)
+	}
+	if got := MergeAll(deltas); !bytes.Equal(got.Bytes(), want.Bytes()) {
+		t.Fatalf("together they give\n%x, and one by one\n%x", got.Bytes(), want.Bytes())
+	}
 }

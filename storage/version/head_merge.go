@@ -60,7 +60,7 @@ func (h Head) generationWith(d Mergeable, mine, theirs vclock.DotSet) (expiry []
 
 // touchedFields returns the fields that a merge with d may change: d's own fields, and blanks
 // for the fields of the head that d may have removed, because their Past overlaps theirs, the
-// dots that d has observed.
+// dots that d has observed. The result may alias d.
 func (h Head) touchedFields(d Mergeable, theirs vclock.DotSet) []Field {
 	var known []Field
 	for i := range h.Fields {
@@ -68,8 +68,7 @@ func (h Head) touchedFields(d Mergeable, theirs vclock.DotSet) []Field {
 			known = append(known, f.blank())
 		}
 	}
-	fields := slices.DeleteFunc(slices.Clone(d.fields()), func(f Field) bool { return f.Name[0] == 0 })
-	return sorted.Union(fields, known, compareFields, func(f, _ Field) Field { return f })
+	return sorted.Union(Span{}.Of(d.fields()), known, compareFields, func(f, _ Field) Field { return f })
 }
 
 // Merge returns the head merged with d. The [Head.FieldsToMerge] must be loaded. The result is the head of
@@ -114,17 +113,17 @@ func (h Head) Merge(d Mergeable) *Cell {
 		coll.toggleField(&e, 1, begin)
 	}
 	had := h.lookupFields(touched)
-	loaded := coll.replaceFields(had, mergeFields(had, d.lookupFields(touched), mine, theirs, all), begin)
+	loaded := coll.replaceFields(had, mergeFields(had, Span{}.Of(d.fields()), mine, theirs, all), begin)
 	coll.Fields = h.headFieldsAfter(expiry, loaded, all) // no other field's Past has any of theirs
 	return h.newHead(versions, mergeContributions(h.Contributions, d.Contributions), coll, loaded).orWhole()
 }
 
-// lookupFields returns the cell's state of each of fields; a field that it lacks is blank.
-func (c *Cell) lookupFields(fields []Field) []Field {
+// lookupFields returns the head's state of each of fields; a field that it has not loaded is blank.
+func (h Head) lookupFields(fields []Field) []Field {
 	out := make([]Field, len(fields))
 	for i := range fields {
 		out[i] = fields[i].blank()
-		if f := c.LookupField(&fields[i]); f != nil {
+		if f := h.LookupField(&fields[i]); f != nil {
 			out[i] = *f
 		}
 	}

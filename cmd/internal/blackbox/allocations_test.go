@@ -35,8 +35,8 @@ func TestAllocationsOfAWrite(t *testing.T) {
 	}{
 		{func(name string) []any { return []any{"SET", "s" + name, value} }, 17, 4000},
 		{func(name string) []any { return []any{"INCR", "n" + name} }, 24, 4800},
-		{func(name string) []any { return []any{"HSET", "hash", name, value} }, 62, 16000},
-		{func(string) []any { return []any{"LPUSH", "list", value} }, 38, 11000},
+		{func(name string) []any { return []any{"HSET", "hash", name, value} }, 57, 15000},
+		{func(string) []any { return []any{"LPUSH", "list", value} }, 33, 9700},
 	} {
 		write := func() error {
 			for range pipelines {
