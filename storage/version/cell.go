@@ -111,7 +111,7 @@ func (c *Cell) Observed() vclock.DotSet {
 	return c.observed()
 }
 
-// fields returns the cell's fields.
+// fields returns the cell's fields. A head has only its expiry and Pasts here, not its loaded fields.
 func (c *Cell) fields() []Field {
 	if c == nil || c.Collection == nil {
 		return nil
@@ -119,7 +119,7 @@ func (c *Cell) fields() []Field {
 	return c.Fields
 }
 
-// NumFields returns how many fields the cell itself has.
+// NumFields returns how many fields the cell itself has, without those that were loaded into a head.
 func (c *Cell) NumFields() int { return len(c.fields()) }
 
 // HasFields reports whether the key has live fields of any kind, including expired ones.
@@ -131,13 +131,13 @@ func (c *Cell) HasFields() bool {
 func (c *Cell) HasCounterFields() bool { return c.IsCollection() && c.counters > 0 }
 
 // HasExpiredFields reports whether fields of an earlier generation are still stored.
-func (c *Cell) HasExpiredFields() bool {
+func (c *Collection) HasExpiredFields() bool {
 	return slices.ContainsFunc(c.kinds, func(k kindCount) bool { return k.fields > k.visible })
 }
 
 // HasInvisibleRows reports whether some field rows are invisible: expired fields, or removed
 // counters. A sample of rows may then contain no visible field.
-func (c *Cell) HasInvisibleRows() bool { return c.dead > 0 || c.HasExpiredFields() }
+func (c *Collection) HasInvisibleRows() bool { return c.dead > 0 || c.HasExpiredFields() }
 
 // LookupField returns the cell's own or loaded field with f's name, or nil.
 func (c *Cell) LookupField(f *Field) *Field {
@@ -172,7 +172,7 @@ func (c *Cell) expiries() []Field {
 func (c *Cell) isSimple() bool { return c.Collection != nil && c.simple }
 
 // looksSimple reports whether the cell is a whole collection with one version, whose clock is
-// exactly what all fields have observed.
+// exactly what all fields have observed. c is a collection.
 func (c *Cell) looksSimple() bool {
 	if c.rowSet > 0 || c.IsDelta || len(c.Versions) != 1 || len(c.Contributions)+len(c.Missing) > 0 {
 		return false

@@ -144,7 +144,7 @@ func (c *Cell) hasRenewedString() bool {
 	return c != nil && slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Renewed != 0 && v.Kind() == String })
 }
 
-// isCoveredBy reports whether observed contains every dot that any field of the head has
+// isCoveredBy reports whether observed contains every dot that any field of a collection has
 // observed.
 func (c *Cell) isCoveredBy(observed vclock.DotSet) bool {
 	return len(c.observed().Without(observed)) == 0 && !slices.ContainsFunc(c.Fields, func(f Field) bool { return len(f.Past.Without(observed)) > 0 })

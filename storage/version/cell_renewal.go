@@ -12,7 +12,9 @@ import (
 // undo a concurrent SET or DEL (invariant: expiry is no write), and it can travel without the value.
 
 // Renew gives all live siblings of a string an expiry, in Unix ms; 0: none. The key must exist. Results
-// and errors are those of [Cell.Put]. With bare, the delta has no value, and the cell may be an outline. Without, it is whole.
+// and errors are those of [Cell.Put]. With bare, the delta has no value.
+//
+// c is whole, or a head unless [Head.NeedsAll], or with bare an outline.
 func (c *Cell) Renew(m Mint, expiry int64, bare bool) (next *Cell, delta Mergeable, dot vclock.Dot, err error) {
 	var renewals []Version
 	for _, v := range c.Versions {

@@ -21,7 +21,7 @@ const counterBytes = 8
 
 // DataBytes returns the bytes of the cell's values, siblings included, without causal metadata.
 // An element of a collection counts about 20 bytes more than its name and value. A head gives the
-// same result as its whole cell.
+// same result as its whole cell. So does an excerpt.
 func (c *Cell) DataBytes() int {
 	n := 0
 	for i := range c.Versions {

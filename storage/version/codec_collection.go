@@ -198,7 +198,7 @@ func (d *decoder) missing(versions []Version) vclock.DotSet {
 	return p
 }
 
-// counts appends the aggregates of a head.
+// counts appends the aggregates of a head or a summary.
 func (e *encoder) counts(c *Collection) {
 	if c.fitsFormat3() {
 		var gen kindCount
@@ -240,7 +240,7 @@ func (e *encoder) kindCount(k kindCount) {
 	}
 }
 
-// counts reads the aggregates of a head.
+// counts reads the aggregates of a head or a summary.
 func (d *decoder) counts(c *Collection, format byte) {
 	old := format == formatHead
 	if old {

@@ -127,7 +127,7 @@ const (
 	liveFieldsPerDead = 8
 )
 
-// recount computes the counts and the size from all fields.
+// recount computes the counts and the size from all fields. c is whole or a delta.
 func (c *Collection) recount() {
 	c.kinds, c.dead, c.counters, c.bytes = c.kinds[:0], 0, 0, 0
 	begin, _ := c.begin()
@@ -173,7 +173,7 @@ func (c *Collection) countField(f *Field, by int32, begin hlc.Timestamp) {
 }
 
 // updateEnds applies changed fields, which are sorted and already counted, to both ends. was is
-// the collection before the change.
+// the collection before the change. c is a new head's own copy.
 func (c *Collection) updateEnds(changed []Field, was *Collection, begin hlc.Timestamp) {
 	k, some := List, ofKind(changed, List)
 	entries := ofKind(changed, Stream)

@@ -89,13 +89,13 @@ func (c *Cell) earliestBegin() hlc.Timestamp {
 	return gen.Begin
 }
 
-// VisibleValue returns a field's value, unless the field belongs to an earlier generation.
+// VisibleValue returns a field's value, unless the field belongs to an earlier generation. c is a collection.
 func (c *Cell) VisibleValue(f *Field) (value []byte, ok bool) {
 	begin, _ := c.begin()
 	return f.value(visibility{begin: begin})
 }
 
-// isVisible reports whether a field has a value in the stored generation.
+// isVisible reports whether a field has a value in the stored generation. c is a collection.
 func (c *Cell) isVisible(f *Field) bool {
 	_, ok := c.VisibleValue(f)
 	return ok
@@ -121,7 +121,7 @@ func (c *Cell) expiryCount() *expiryCount {
 func (c *Cell) HasPassedFieldExpiry(now int64) bool { return c.expiryCount().hasExpired(now) }
 
 // FieldExpiry returns the expiry with which [Cell.FieldExpiries] counts a field of the cell, or 0
-// if it does not count the field.
+// if it does not count the field. c is a collection.
 func (c *Cell) FieldExpiry(f *Field) int64 {
 	if !f.hasExpiries() {
 		return 0
@@ -149,6 +149,7 @@ func (c *Cell) ExpiredFields(now int64) iter.Seq[[]byte] {
 	}
 }
 
+// hasFieldExpired reports whether a field's own expiry has passed. c is a collection.
 func (c *Cell) hasFieldExpired(f *Field, now int64) bool {
 	return visibility{now: now}.hasReached(c.FieldExpiry(f))
 }

@@ -45,6 +45,7 @@ type deltaParts struct {
 	observed      vclock.DotSet
 }
 
+// partsOf takes the delta of a collection apart.
 func partsOf(d *Cell) deltaParts {
 	return deltaParts{d.Versions, d.Contributions, d.Fields, d.observed()}
 }

@@ -9,7 +9,7 @@ import (
 // This file makes the delta of a write that replaces a whole collection, as DEL and SET do.
 
 // replaceCollection returns Put's delta for a key that is or was a collection: v replaces all
-// of it. missing is the dots that v's writer had not observed in all fields.
+// of it. missing is the dots that v's writer had not observed in all fields. c is as for [Cell.Put].
 func (c *Cell) replaceCollection(m Mint, v Version, missing vclock.DotSet, w Write) (delta *Cell) {
 	var changes []Field
 	if gen, ok := c.lastGeneration(m.Now); ok {
@@ -44,7 +44,7 @@ func (c *Cell) lastGeneration(now int64) (gen Generation, ok bool) {
 // replaceAll returns a cell that removes everything that v's writer had seen, and then applies
 // changes. It also names some unchanged fields: counters, fields that have observed more than
 // the cell, and fields with versions that the cell does not claim to have observed
-// (transfer.go). w says which increments the writer had seen.
+// (transfer.go). w says which increments the writer had seen. c is as for [Cell.Put].
 func (c *Cell) replaceAll(v Version, changes []Field, missing vclock.DotSet, w Write) *Cell {
 	observed := v.Clock().Without(missing)
 	remove := func(f Field, seen []SeenContribution) {
@@ -89,7 +89,7 @@ func (w *Write) seenOf(f *Field) []SeenContribution {
 	return known.seen()
 }
 
-// CounterFields returns a cell with only the counter fields, or nil if there are none.
+// CounterFields returns a cell with only the counter fields, or nil if there are none. c is whole or a delta.
 func (c *Cell) CounterFields() *Cell {
 	var fields []Field
 	for _, f := range c.fields() {

@@ -108,7 +108,7 @@ func countAlive(fields []Field) (n int) {
 
 func (v *View) visibility() visibility { return visibility{v.generation.Begin, v.now} }
 
-// Len returns the number of fields.
+// Len returns the number of fields, loaded or not.
 func (v View) Len() int { return v.n }
 
 // Loaded returns the view of only the loaded fields: its Len counts the visible ones among
@@ -184,6 +184,7 @@ func (v View) At(i int) (name, value []byte) {
 }
 
 // Dense returns the view with a constant-time At. It copies the fields if some are invisible.
+// Call [View.Loaded] first on a hash or set that is loaded in part.
 func (v View) Dense() View {
 	if v.n < len(v.fields) {
 		hidden := func(f Field) bool {
@@ -295,7 +296,7 @@ func (v View) HasFieldExpiries() bool {
 }
 
 // VisibleCountUnknown reports whether some fields may be visible and others expired, and the
-// counts do not tell how many. A command then has to load all fields.
+// counts do not tell how many. A command then has to load all fields. c is a collection.
 func (c *Cell) VisibleCountUnknown(now int64) bool {
 	gen, _ := GenerationOf(c.expiry(), now)
 	if begin, agreed := c.begin(); gen.Begin == 0 || agreed && begin == gen.Begin {

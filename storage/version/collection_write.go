@@ -114,7 +114,7 @@ func (c *Cell) afterSet(v *Version, known *Field, change *FieldChange) *Cell {
 }
 
 // changeField returns the delta of one field for the write v. observed is what v's writer had
-// observed in all fields.
+// observed in all fields. c is as for [Cell.Edit].
 func (c *Cell) changeField(e *Edit, change *FieldChange, v *Version, observed vclock.DotSet, s visibility, partial bool) Field {
 	f := newField(e.Kind, change.Name)
 	had := f
@@ -167,7 +167,7 @@ func (f *Field) expiredRemoval(e *Edit, v *Version, past vclock.DotSet, s visibi
 }
 
 // checkSiblings fails if an edit has raised a field's siblings above limit; 0 means no limit.
-// was is the cell before the edit.
+// was is the cell before the edit. c is as for [Cell.Edit].
 func (c *Cell) checkSiblings(was *Cell, e Edit, limit int) error {
 	for i := range e.Changes {
 		if e.Changes[i].Context == nil || limit == 0 {

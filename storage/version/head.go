@@ -43,7 +43,7 @@ func (h Head) WithoutLoaded() Head {
 	return h.clone()
 }
 
-// CanSplit reports whether Split works on the cell: it is a whole collection, with one generation.
+// CanSplit reports whether Split works on the cell: it is a whole collection, with one generation. c is no delta.
 func (c *Cell) CanSplit() bool {
 	if c.Collection == nil || c.rowSet > 0 {
 		return false

@@ -132,7 +132,7 @@ func (h Head) lookupFields(fields []Field) []Field {
 
 // replaceFields updates the aggregates and the ends for a merge that has turned the fields had
 // into merged. had is sorted, with a blank for each field that did not exist. It returns the
-// new state of each field in had; a removed one is blank.
+// new state of each field in had; a removed one is blank. c is a new head's own copy.
 func (c *Collection) replaceFields(had, merged []Field, begin hlc.Timestamp) []Field {
 	now, was := make([]Field, len(had)), Collection{kinds: slices.Clone(c.kinds)}
 	for i := range had {
