@@ -44,7 +44,7 @@ Skipped:
       1  not installed: zsh
 To install the missing programs, run: make deps
 FAILED: a TestFails
-FAILED: b TestFails (did not finish)
+FAILED: b TestFails (panic: timed out)
 `
 	if out.String() != want {
 		t.Errorf("it prints %q, want %q", out.String(), want)

@@ -48,10 +48,14 @@ func (s *summary) add(t *test, end event) {
 	}
 }
 
-// addUnfinished records a test whose process has ended before it.
+// crashMessage matches the line with which Go ends a program.
+var crashMessage = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
+
+// addUnfinished records a test whose process has ended before it. It repeats the cause, which pages of stacks follow.
 func (s *summary) addUnfinished(t *test) {
 	if !t.paused {
-		s.failed = append(s.failed, path.Base(t.pkg)+" "+t.name+" (did not finish)")
+		cause := cmp.Or(crashMessage.FindString(t.output.String()), "did not finish")
+		s.failed = append(s.failed, path.Base(t.pkg)+" "+t.name+" ("+cause+")")
 	}
 }
 
