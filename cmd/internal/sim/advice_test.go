@@ -295,6 +295,15 @@ func TestCancelNeedsAllUpgraded(t *testing.T) {
 	})
 }
 
+func TestPlanOfTooManyLeaves(t *testing.T) {
+	withAdvice(t, 4, nil, func(s *siteRun) {
+		s.wantRefusal("plan leave eu4 eu3", "without eu3 too there are 2 members")
+		s.wantRefusal("plan leave eu4 eu3 eu2 eu1 --force", "eu1 would be the last member")
+		_, err := s.client("eu1").Do("DCLUSTER", "PLAN", "LEAVE", "eu4", "LEAVE", "eu3", "FORCE")
+		succeed(t, err)
+	})
+}
+
 // The Helm chart's hook lets no node leave unless the others have room for all, and does not undo a cancellation.
 func TestScaleDownAndFullDisks(t *testing.T) {
 	withAdvice(t, 2, func(c *config.Config) { c.MinFreeDisk = 8 << 20 }, func(s *siteRun) {

@@ -58,6 +58,9 @@ func (m *Manager) forecast(ctx context.Context, changes []gossip.Change) (*forec
 	if f.then, err = ring.Forecast(v.History, v.Ring.Site(), events...); err != nil {
 		return nil, dispatch.Refusal{Err: err}
 	}
+	if err := f.checkLeaves(events); err != nil {
+		return nil, dispatch.Refusal{Err: err}
+	}
 	var asked sync.WaitGroup
 	asked.Go(func() { f.statuses = m.opt.Statuses(ctx, v.Ring) })
 	sizes := m.gatherSizes(ctx, v.Ring)
@@ -65,6 +68,23 @@ func (m *Manager) forecast(ctx context.Context, changes []gossip.Change) (*forec
 	f.usage = measureUsage(v.Ring, f.statuses, sizes, m.opt.Disk.KeepsFree())
 	f.forecastDisks()
 	return f, nil
+}
+
+// checkLeaves refuses leaves that are allowed one by one, but together leave too few members. The ring ignores
+// the last of them.
+func (f *forecast) checkLeaves(events []ring.Event) error {
+	for _, e := range events[1:] {
+		_, stays := f.then.Member(e.Name)
+		switch left := f.then.Staying() - 1; {
+		case e.Kind != ring.Leave || !stays:
+		case left == 0:
+			return fmt.Errorf("%s would be the last member, which cannot leave", e.Name)
+		default:
+			return fmt.Errorf("without %s too there are %d members, and the cluster keeps %d copies of everything: "+
+				"let another node join first, or say --force", e.Name, left, f.then.Config().N)
+		}
+	}
+	return nil
 }
 
 // plannedEvents returns the events that changes would add to the history.
