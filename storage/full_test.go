@@ -77,6 +77,30 @@ func TestDiskFullIsWaitedOut(t *testing.T) {
 	}
 }
 
+// A delete waits for compactions once. If they free nothing, later deletes do not hold up their callers.
+func TestDeletesDoNotWaitInVainTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfs.NewMem()
+		o := small(mem)
+		o.MinFreeBytes = 64 << 20
+		mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1 << 30, TotalBytes: 1 << 40})
+		s := opened(t, o)
+		for i, step := range []struct {
+			free uint64
+			wait time.Duration
+		}{{0, deleteWait}, {0, 0}, {1 << 30, 0}, {0, deleteWait}} {
+			mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: step.free, TotalBytes: 1 << 40})
+			s.space.checkDisk()
+			b, began := s.NewBatch(), time.Now()
+			b.Delete(row("k"))
+			b.MarkFreesSpace()
+			if err := s.Write(b); errors.Is(err, ErrDiskFull) != (step.free == 0) || time.Since(began) != step.wait {
+				t.Errorf("delete %d answers %v after %v, want it to take %v", i, err, time.Since(began), step.wait)
+			}
+		}
+	})
+}
+
 // A quota may be used up while the disk has plenty of space. Blocked writes continue once the
 // quota allows it, and meanwhile the store does not flap between full and writable.
 func TestQuotaIsWaitedOut(t *testing.T) {

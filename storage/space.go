@@ -45,6 +45,7 @@ type space struct {
 
 	compactionBytes atomic.Int64 // bytes that compactions have written, and not yet removed elsewhere
 	compacting      atomic.Int32 // compactions that run now
+	waitedInVain    atomic.Bool  // the last delete was refused, and no compaction ran then
 
 	credit atomic.Int64 // bytes that may be applied before the next checkDisk
 }
@@ -106,7 +107,7 @@ func (w *space) checkDisk() {
 	w.credit.Store(int64(max(minCredit, (free-min(free, need))/2)))
 	if !waiting && (!known || free >= need) && (w.reserve.fileSize == 0 || w.reserve.complete.Load()) {
 		if w.full.Swap(nil) != nil {
-			w.logger.Info("there is disk space again, writes go on", "dir", w.dir, "free", free)
+			w.logger.Info("there is disk space again, writes go on", "dir", w.dir, "free", beside)
 		}
 		return
 	}
@@ -134,15 +135,19 @@ func (w *space) err(p Purpose, n int) error {
 }
 
 // admit is err for a batch that is about to be applied. Deletes that outrun the compactions
-// wait a moment for them.
+// wait a moment for them. That holds up their whole lane, so it is not repeated while nothing frees space.
 func (w *space) admit(p Purpose) error {
 	err := w.err(p, 0)
-	for range deleteWait / deleteRetry {
-		if err == nil || p < Delete || w.waiters.Load() > 0 {
+	for waited := time.Duration(0); err != nil && p >= Delete && w.waiters.Load() == 0; waited += deleteRetry {
+		if idle := w.compacting.Load() == 0; waited >= deleteWait || idle && w.waitedInVain.Load() {
+			w.waitedInVain.Store(idle)
 			break
 		}
 		time.Sleep(deleteRetry)
 		err = w.err(p, 0)
+	}
+	if err == nil && p <= Delete && w.waitedInVain.Load() {
+		w.waitedInVain.Store(false)
 	}
 	return err
 }
