@@ -167,6 +167,12 @@ func (s Status) membersWhere(is func(m Member) bool) (names []string) {
 	return names
 }
 
+// tooFewHaveRoom reports whether full disks leave no write quorum.
+func (s Status) tooFewHaveRoom() bool {
+	withRoom := s.membersWhere(func(m Member) bool { return !IsDown(m) && m.Condition != "disk-full" })
+	return len(withRoom) < min(s.W, len(s.Members))
+}
+
 // addCondition adds the problems that a member reports itself, and the members that cannot
 // reach it.
 func (s Status) addCondition(m Member, out *Findings) {
@@ -181,6 +187,7 @@ func (s Status) addCondition(m Member, out *Findings) {
 		out.do("%s", m.Reason)
 	default:
 		out.do("%s cannot serve every key: %s", name, m.Reason)
+		(*out)[len(*out)-1].Outage = m.Condition == "disk-full" && s.tooFewHaveRoom()
 	}
 	if m.Lost > 0 {
 		out.do("%s has %d damaged keys that no other node has: its log names them; write them anew, and look for a failing disk",
