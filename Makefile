@@ -68,12 +68,15 @@ test test-medium race: export RAPID_STEPS ?= 15
 test: ## For every commit: the unit tests outside cmd, some simulations, and real processes; needs only Go
 	$(ROOMY) RAPID_CHECKS=20 $(call test,$(BLACKBOX) $(SIM) ./cmd/internal/layers $$(go list ./... | grep -v /cmd/))
 
-# Real processes often wait, and simulations run in virtual time: so these get the processor time that is left.
+# A process runs one simulation at a time, on little more than one core, so two processes share them. They do not run
+# beside real nodes: either those would starve, or the simulations, which their watchdog takes for a hang.
+SIM_HALF := '^Test[A-Q]'
 test-medium: ## Also the other unit tests and simulations, faults, upgrades, packages and the console
 	$(ROOMY) $(call test,$(PLAIN) $(UNITS))
-	$(ROOMY) nice -n 19 $(call test,$(SIM)) & status=0; \
-	  $(call test,$(BLACKBOX)) || status=1; \
-	  for module in $(MODULES); do $(call test,-C $$module ./...) || status=1; done; \
+	$(call test,$(BLACKBOX))
+	for module in $(MODULES); do $(call test,-C $$module ./...); done
+	$(ROOMY) $(call test,$(SIM) -run $(SIM_HALF)) & status=0; \
+	  $(ROOMY) $(call test,$(SIM) -skip $(SIM_HALF)) || status=1; \
 	  wait $$! && exit $$status
 
 test-long: ## Also more seeds, bounds on real time and older releases, and all under -race: before a change to replication is done
