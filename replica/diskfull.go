@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -77,6 +78,27 @@ func (g *group) admitUpdates(w *work) error {
 		return g.diskFull
 	}
 	return nil
+}
+
+// admitRecord returns the reason to refuse a new commit record, or nil. A transaction can no longer abort once it
+// has its record, so there has to be room for its writes too.
+func (g *group) admitRecord(b *CommitRecordBatch) error {
+	if g.diskFull == nil || b.Mode == wire.RecordFrees {
+		return nil
+	}
+	added := 0
+	for _, kc := range b.Cells {
+		if kc.HasValues() {
+			added += len(kc.Cell.Bytes())
+		}
+	}
+	switch {
+	case added == 0:
+		return nil
+	case b.Mode == wire.RecordGrows:
+		return g.diskFull
+	}
+	return g.admitBytes(storage.Drain, 2*added)
 }
 
 // admitCell returns the reason to refuse the n-th cell of a batch, or nil.

@@ -151,7 +151,8 @@ func (l *lane) commit(works []work) {
 	var failed error
 	if g.dirty > 0 || len(g.records) > 0 {
 		var err error
-		f.synced = l.r.durability == storage.Always || l.r.durability == storage.One && g.updated
+		f.synced = l.r.durability == storage.Always || l.r.durability == storage.One && g.updated ||
+			slices.ContainsFunc(g.records, (*CommitRecordBatch).withdraws)
 		if f.commit, err = g.store(f.synced); err != nil {
 			g.publish(false)
 			l.refuse(works, err)

@@ -80,13 +80,12 @@ func (q *commitQueue) complete(f pendingCommit) {
 // awaitsSync reports whether w's caller is answered only after a sync. That includes work that
 // wrote nothing: what it has read may not be on disk yet.
 func (l *lane) awaitsSync(w *work) bool {
-	switch l.r.durability {
-	case storage.Always:
+	switch record, isRecord := w.task.(*CommitRecordBatch); {
+	case l.r.durability == storage.Always, isRecord && record.withdraws():
 		return true
-	case storage.One:
-		record, ok := w.task.(*CommitRecordBatch)
-		_, isTurn := w.task.(*commitBatch)
-		return w.update != nil || isTurn || ok && record.Own
+	case l.r.durability == storage.One:
+		_, isCommit := w.task.(*commitBatch)
+		return w.update != nil || isCommit || isRecord && record.Own
 	}
 	return false
 }

@@ -42,7 +42,20 @@ type commitRecordInfo struct {
 	keys     []pin.Key
 	bytes    int
 	touched  time.Duration // uptime when the record was last written or claimed for recovery
+	state    recordState
 }
+
+// recordState decides the race between a recovery, which commits a transaction, and a withdrawal, which aborts it.
+type recordState uint8
+
+const (
+	recoverable recordState = iota // recovery may have seen the record, if only before a restart
+	unseen                         // only its coordinator knows of this copy
+	withdrawing                    // recovery must not see it
+	absent
+)
+
+var errRecordContended = errors.New("the commit record is being recovered or withdrawn")
 
 // CommitRecordBatch stores a commit record, or deletes the record if the batch has no cells.
 // The batch belongs to the replica from [CommitRecords.Write] until Done is called. Done
@@ -82,16 +95,36 @@ func (b *CommitRecordBatch) run(g *group, _ int) error {
 		if err == nil && g.isStale(b.sent) {
 			err = ErrStale
 		}
-		if err == nil && g.diskFull != nil && b.isNew && !b.Frees && slices.ContainsFunc(b.Cells, wire.KeyedCell.HasValues) {
-			err = g.diskFull // recovery, which does not know Frees, must be able to complete a transaction
+		if err == nil && b.isNew {
+			err = g.admitRecord(b)
 		}
 		if err != nil {
 			b.updateIndex(g.r, false)
 			return err
 		}
+	} else if b.withdraws() && g.r.records.advance(b.ID, unseen, withdrawing) != unseen {
+		return errRecordContended
 	}
 	g.records, g.updated = append(g.records, b), g.updated || b.Own
 	return nil
+}
+
+// withdraws reports whether b is a withdrawal. That is synced in every durability mode: the leaders mint the record's dots
+// again, so it must never return (invariant: unique dots).
+func (b *CommitRecordBatch) withdraws() bool { return b.Mode == wire.RecordWithdrawn }
+
+// advance changes a record's state if that is from, and returns the earlier state.
+func (s *CommitRecords) advance(id wire.TxnID, from, to recordState) (was recordState) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	record := s.byID[id]
+	if record == nil {
+		return absent
+	}
+	if was = record.state; was == from {
+		record.state = to
+	}
+	return was
 }
 
 func (b *CommitRecordBatch) write(to *storage.Batch) {
@@ -107,6 +140,8 @@ func (b *CommitRecordBatch) write(to *storage.Batch) {
 func (b *CommitRecordBatch) updateIndex(r *Replica, stored bool) {
 	if stored == (len(b.Cells) == 0) && (stored || b.isNew) {
 		r.records.remove(b.ID, r.Uptime())
+	} else if b.withdraws() {
+		r.records.advance(b.ID, withdrawing, unseen)
 	}
 }
 
@@ -117,7 +152,10 @@ func (s *CommitRecords) add(b *CommitRecordBatch, now time.Duration) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if old := s.byID[b.ID]; old != nil {
-		old.touched = max(old.touched, now)
+		if old.state == withdrawing {
+			return errRecordContended
+		}
+		old.touched, old.state = max(old.touched, now), recoverable
 		return nil
 	}
 	if s.bytes+b.size > maxCommitRecordBytes {
@@ -125,6 +163,9 @@ func (s *CommitRecords) add(b *CommitRecordBatch, now time.Duration) error {
 	}
 	b.isNew = true
 	s.insert(b.CommitRecord, b.size, now+wire.StoreTime(b.Cells))
+	if b.Mode != wire.RecordRecovered {
+		s.byID[b.ID].state = unseen
+	}
 	return nil
 }
 
@@ -221,14 +262,28 @@ func (s *CommitRecords) Delete(old func(slot uint16) bool) (err error) {
 	return err
 }
 
-// Get returns a transaction's commit record. The result has no cells if there is none.
+// Get returns a transaction's commit record, which can then no longer be withdrawn. The result has no cells if there is none.
 func (s *CommitRecords) Get(id wire.TxnID) (record wire.CommitRecord, err error) {
 	row := rowkey.CommitRecord(id[:])
 	value, err := s.r.store.Get(row)
-	if value == nil && err == nil {
+	if value == nil && err == nil || !s.reveal(id) {
 		return record, nil
 	}
 	return decodeCommitRecord(row, value, err)
+}
+
+// reveal reports whether recovery may see a record whose row it has just read, and bars its withdrawal if so.
+func (s *CommitRecords) reveal(id wire.TxnID) bool {
+	was := s.advance(id, unseen, recoverable)
+	return was == unseen || was == recoverable
+}
+
+// RevealAll bars the withdrawal of all stored records, because a backup is about to count them as committed. The lanes
+// must be paused.
+func (s *CommitRecords) RevealAll() {
+	for _, id := range s.IDs() {
+		s.reveal(id)
+	}
 }
 
 // ClaimStale returns the IDs of the records that have been neither written nor

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"runtime"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -70,6 +71,56 @@ func TestCommitRecord(t *testing.T) {
 			t.Error("forgotten long ago:", a)
 		}
 	})
+}
+
+// A record is either withdrawn or shown to recovery, never both, and no crash brings a withdrawn one back.
+func TestCommitRecordIsWithdrawnOrRecovered(t *testing.T) {
+	t.Parallel()
+	fs := vfs.NewCrashableMem()
+	g := startRig(t, storage.Options{FS: fs, Durability: storage.Interval}, Options{})
+	defer func() { g.close() }()
+	const found, rewritten, recovered, backedUp, restarted, unknown, withdrawn = 200, 201, 202, 203, 204, 205, 206
+	store := func(id byte) {
+		r := wire.CommitRecord{ID: wire.TxnID{id}, Cells: []wire.KeyedCell{{Key: keyOf(1), Cell: newCell(t, "a")}}}
+		if id == recovered {
+			r.Mode = wire.RecordRecovered
+		}
+		if err := errors.Join(g.record(CommitRecordBatch{CommitRecord: r}), g.store.Sync()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	withdraw := func(id byte) bool {
+		return g.record(CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: wire.TxnID{id}, Mode: wire.RecordWithdrawn}}) == nil
+	}
+	find := func(id byte) bool {
+		r, _ := g.CommitRecords().Get(wire.TxnID{id})
+		return len(r.Cells) > 0
+	}
+	for id := range byte(found) {
+		store(id)
+		isWithdrawn := make(chan bool)
+		go func() { isWithdrawn <- withdraw(id) }()
+		for range id {
+			runtime.Gosched()
+		}
+		if isFound := find(id); isFound == <-isWithdrawn {
+			t.Fatalf("found and withdrawn are both %v", isFound)
+		}
+	}
+	store(backedUp)
+	g.CommitRecords().RevealAll()
+	for _, id := range []byte{found, rewritten, rewritten, recovered, restarted, withdrawn} {
+		store(id)
+	}
+	if !find(found) || slices.ContainsFunc([]byte{found, rewritten, recovered, backedUp, unknown}, withdraw) || !withdraw(withdrawn) {
+		t.Error("exactly the record that no recovery has seen must be withdrawn")
+	}
+	crashed := fs.CrashClone(vfs.CrashCloneCfg{})
+	g.close()
+	g = startRig(t, storage.Options{FS: crashed}, Options{})
+	if find(withdrawn) || withdraw(restarted) || !find(restarted) {
+		t.Error("after a crash, a withdrawn record must be gone, and any other must stay")
+	}
 }
 
 // A commit record that arrives too late is refused, and pins no key.

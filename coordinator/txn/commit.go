@@ -31,7 +31,7 @@ func (t *twoPhase) Commit(ctx context.Context, e Effects) error {
 	if err := t.checkMemory(budget.PerStoredByte*t.size + budget.PerCopiedByte*t.copied); err != nil {
 		return err
 	}
-	record := wire.CommitRecord{ID: t.lease.id, Frees: !e.has(grows) || t.opts.Drains, Cells: t.allWrites()}
+	record := wire.CommitRecord{ID: t.lease.id, Mode: t.recordMode(), Cells: t.allWrites()}
 	if err := t.checkRecoverable(record.Cells); err != nil {
 		return err
 	}
@@ -55,6 +55,16 @@ func (t *twoPhase) Commit(ctx context.Context, e Effects) error {
 		return route.ErrOneSite
 	}
 	return nil
+}
+
+func (t *twoPhase) recordMode() wire.RecordMode {
+	switch {
+	case !t.effects.has(grows):
+		return wire.RecordFrees
+	case t.opts.Drains:
+		return wire.RecordDrains
+	}
+	return wire.RecordGrows
 }
 
 // checkRecoverable refuses a MULTI or MSET whose commit record a node may lack the memory to recover:
@@ -113,7 +123,7 @@ func (t *twoPhase) storeWrites(ctx context.Context, record *wire.CommitRecord) (
 	if t.needsRecord(record.Cells) {
 		holders := t.m.placeOwnCopy(others, need, len(t.opts.Watch) > 0)
 		if copies = t.m.replicateRecord(record, holders, need, time.Now().Add(timeout)); !copies.reachedQuorum() {
-			return nil, ErrUncertain // the nodes that hold the record recover the transaction
+			return nil, copies.withdraw(t.opts.Env)
 		}
 	}
 	replicated := t.m.quorums.Replicate(ctx, t.opts.Quorum, t.commitRequests(timeout), t.dependencies...)

@@ -2,21 +2,24 @@ package txn
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
 )
 
 // This file replicates commit records. A two-phase commit is decided once W nodes store its
 // commit record, which holds all of its writes. The record stays until the owners have stored
 // the writes. If the coordinator fails before that, any holder of the record completes the
-// transaction (recover.go).
+// transaction (recover.go). If full disks refuse the record, the coordinator withdraws it, and aborts.
 
 const (
 	// staleRecordAge is the age at which a record's holder recovers the transaction.
@@ -41,11 +44,14 @@ const (
 type recordCopies struct {
 	p         *Participant
 	id        wire.TxnID
+	sent      int // copies
 	hasQuorum bool
 
-	mu      sync.Mutex
-	remote  []string // the other nodes that have acknowledged the record
-	deleted bool     // Delete was called
+	mu       sync.Mutex
+	holders  []string // the nodes that have acknowledged their copy; "" is this node
+	refusals []string // the errors of those whose disk is full
+	inDoubt  bool     // another node has failed, and may have stored its copy
+	deleted  bool     // deleteAll was called
 }
 
 // recordHolders returns the other nodes that can store a commit record, in order of preference.
@@ -96,11 +102,18 @@ func (p *Participant) placeOwnCopy(others []string, need int, watched bool) []st
 func (p *Participant) replicateRecord(r *wire.CommitRecord, nodes []string, need int, until time.Time) *recordCopies {
 	c := &recordCopies{p: p, id: r.ID}
 	body, mayStore := wire.AppendCommitRecord(nil, r), nodes[0] == ""
-	var ownCopy *replica.CommitRecordBatch // asked for, but not yet queued
+	send := func(node string, done func(struct{}, error)) {
+		c.sent++
+		p.sendRecord(node, r, body, until, func(err error) {
+			c.noteAnswer(node, err)
+			done(struct{}{}, err)
+		})
+	}
+	var ownCopyDone func(struct{}, error) // not nil: this node's copy is asked for, but not yet queued
 	storeOwnCopy := func() {
-		if mayStore && ownCopy != nil {
-			p.replica.CommitRecords().Write(ownCopy)
-			ownCopy = nil
+		if mayStore && ownCopyDone != nil {
+			send("", ownCopyDone)
+			ownCopyDone = nil
 		}
 	}
 	acks := quorum.Gather(context.Background(), quorum.Round[struct{}]{
@@ -111,17 +124,12 @@ func (p *Participant) replicateRecord(r *wire.CommitRecord, nodes []string, need
 			return false
 		},
 		Ask: func(i int, done func(struct{}, error)) {
-			if nodes[i] == "" {
-				ownCopy = &replica.CommitRecordBatch{CommitRecord: *r, Own: true, Done: func(err error) { done(struct{}{}, err) }}
-				storeOwnCopy()
+			if nodes[i] != "" {
+				send(nodes[i], done)
 				return
 			}
-			p.peers.Call(nodes[i], peer.Foreground, peer.KindCommitRecord, body, until, func(reply peer.Reply) {
-				if reply.Err == nil {
-					c.addHolder(nodes[i])
-				}
-				done(struct{}{}, reply.Err)
-			})
+			ownCopyDone = done
+			storeOwnCopy()
 		},
 	})
 	c.hasQuorum = acks >= need
@@ -131,6 +139,7 @@ func (p *Participant) replicateRecord(r *wire.CommitRecord, nodes []string, need
 // rereplicateRecord restores the write quorum of a record that is being recovered: its
 // coordinator may have failed before W nodes had it.
 func (p *Participant) rereplicateRecord(r *wire.CommitRecord) *recordCopies {
+	r.Mode = wire.RecordRecovered
 	need := p.router.WriteQuorum(0, len(p.router.Ring().Members()))
 	return p.replicateRecord(r, p.placeOwnCopy(p.recordHolders(nil, need), need, false), need, time.Now().Add(p.router.Timeout()+p.bulkTime(r.Cells)))
 }
@@ -144,15 +153,83 @@ func (p *Participant) bulkTime(cells []wire.KeyedCell) time.Duration {
 	return wire.StoreTime(cells)
 }
 
-// addHolder notes another node's acknowledgement, which may arrive after Delete.
-func (c *recordCopies) addHolder(node string) {
+// sendRecord has a node store or delete a record; "" is this node. body is the encoding of r.
+func (p *Participant) sendRecord(node string, r *wire.CommitRecord, body []byte, until time.Time, done func(error)) {
+	if node == "" {
+		p.replica.CommitRecords().Write(&replica.CommitRecordBatch{CommitRecord: *r, Own: len(r.Cells) > 0, Done: done})
+		return
+	}
+	if r.Mode == wire.RecordRecovered && !p.peers.Speaks(node, peer.VersionDrains) {
+		body = wire.AppendCommitRecord(nil, &wire.CommitRecord{ID: r.ID, Cells: r.Cells})
+	}
+	p.peers.Call(node, peer.Foreground, peer.KindCommitRecord, body, until, func(reply peer.Reply) { done(reply.Err) })
+}
+
+// noteAnswer notes a node's answer to its copy, which may arrive after deleteAll.
+func (c *recordCopies) noteAnswer(node string, err error) {
 	c.mu.Lock()
-	c.remote = append(c.remote, node)
+	switch remote, _ := err.(*peer.RemoteError); {
+	case err == nil:
+		c.holders = append(c.holders, node)
+	case errors.Is(err, storage.ErrDiskFull):
+		c.refusals = append(c.refusals, err.Error())
+	case remote != nil && remote.Code == peer.CodeRefused:
+		c.refusals = append(c.refusals, remote.Text)
+	default:
+		c.inDoubt = true
+	}
 	deleted := c.deleted
 	c.mu.Unlock()
-	if deleted { // not earlier, or the deletion could overtake the record
+	if deleted && err == nil && node != "" { // not earlier, or the deletion could overtake the record
 		c.deleteAt(node)
 	}
+}
+
+// withdraw aborts a transaction whose record has no quorum, and returns the client's error. A copy that stayed would
+// commit when the disks have room again, on values that have changed since. If one may stay, the error is ErrUncertain,
+// and its holder recovers the transaction.
+func (c *recordCopies) withdraw(env *command.Env) error {
+	until := time.Now().Add(c.p.router.Timeout())
+	holders, refusal := c.awaitRefusal(until)
+	if refusal == "" || !env.Upgraded(peer.VersionDrains) {
+		return ErrUncertain
+	}
+	slices.Sort(holders) // this node is first: it must never be left with the only copy (see placeOwnCopy)
+	for _, node := range holders {
+		if !c.withdrawAt(node, until) {
+			return ErrUncertain
+		}
+	}
+	return &route.NoQuorumError{Op: "transaction", Why: "too few nodes can store it, nothing was done: " + refusal}
+}
+
+// withdrawAt reports whether a holder has deleted its copy before any recovery has seen it.
+func (c *recordCopies) withdrawAt(node string, until time.Time) bool {
+	r, answer := &wire.CommitRecord{ID: c.id, Mode: wire.RecordWithdrawn}, make(chan error, 1)
+	c.p.sendRecord(node, r, wire.AppendCommitRecord(nil, r), until, func(err error) { answer <- err })
+	select {
+	case err := <-answer:
+		return err == nil
+	case <-time.After(time.Until(until)): // this node's disk may hang
+		return false
+	}
+}
+
+// awaitRefusal waits until each copy is stored or refused, and returns the holders and one of the refusals. That
+// is "" if there is none, or if the outcome of a copy is unknown.
+func (c *recordCopies) awaitRefusal(until time.Time) (holders []string, refusal string) {
+	for ; time.Now().Before(until); time.Sleep(time.Millisecond) {
+		c.mu.Lock()
+		holders, refusals, inDoubt := c.holders, c.refusals, c.inDoubt
+		c.mu.Unlock()
+		if inDoubt || len(refusals) == 0 {
+			break
+		}
+		if len(holders)+len(refusals) == c.sent {
+			return holders, refusals[0]
+		}
+	}
+	return nil, ""
 }
 
 // reachedQuorum reports whether enough nodes have acknowledged the record.
@@ -163,15 +240,17 @@ func (c *recordCopies) reachedQuorum() bool { return c.hasQuorum }
 func (c *recordCopies) deleteAll() {
 	c.mu.Lock()
 	c.deleted = true
-	nodes := slices.Clone(c.remote)
+	holders := c.holders
 	c.mu.Unlock()
-	c.p.replica.CommitRecords().Write(&replica.CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: c.id}, Done: func(error) {}})
-	for _, node := range nodes {
-		c.deleteAt(node)
+	c.deleteAt("") // its lane keeps the order, so this node's copy need not be acknowledged
+	for _, node := range holders {
+		if node != "" {
+			c.deleteAt(node)
+		}
 	}
 }
 
 func (c *recordCopies) deleteAt(node string) {
-	body := wire.AppendCommitRecord(nil, &wire.CommitRecord{ID: c.id})
-	c.p.peers.Call(node, peer.Foreground, peer.KindCommitRecord, body, time.Now().Add(c.p.router.Timeout()), func(peer.Reply) {})
+	r := &wire.CommitRecord{ID: c.id}
+	c.p.sendRecord(node, r, wire.AppendCommitRecord(nil, r), time.Now().Add(c.p.router.Timeout()), func(error) {})
 }

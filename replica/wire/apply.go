@@ -212,7 +212,7 @@ func (r *reader) cells() []KeyedCell {
 // KindCommitRecord asks a node to store a transaction's commit record: all of its writes, in
 // any slots. A record without cells is deleted instead. The answer is like that of KindApply.
 //
-//	request  id 16, flags 1 (1: it frees space), n, n × (key, cell)
+//	request  id 16, RecordMode 1, n, n × (key, cell)
 
 // StoreTime estimates how long a busy node may take to store a transaction's cells. Recovery of
 // the commit record waits that much longer.
@@ -230,25 +230,40 @@ type TxnID [16]byte
 // CommitRecord is all writes of a committed transaction.
 type CommitRecord struct {
 	ID    TxnID
-	Frees bool // the transaction frees space, so a full disk accepts the record
+	Mode  RecordMode // is not stored
 	Cells []KeyedCell
 }
 
+// RecordMode says when a node refuses a KindCommitRecord request.
+type RecordMode uint8
+
+// The modes from RecordDrains on exist since peer.VersionDrains.
+const (
+	// RecordGrows is refused by a full disk.
+	RecordGrows RecordMode = iota
+	// RecordFrees is accepted by a full disk.
+	RecordFrees
+	// RecordDrains is accepted by a full disk that has room for the purpose [storage.Drain].
+	RecordDrains
+	// RecordRecovered is accepted like RecordDrains, and cannot be withdrawn.
+	RecordRecovered
+	// RecordWithdrawn has no cells. It deletes the record durably, unless recovery may have begun to commit it.
+	RecordWithdrawn
+)
+
 // AppendCommitRecord appends a KindCommitRecord request to dst.
 func AppendCommitRecord(dst []byte, r *CommitRecord) []byte {
-	return appendCells(append(append(dst, r.ID[:]...), flagIf(r.Frees, flagFrees)), r.Cells)
+	return appendCells(append(append(dst, r.ID[:]...), byte(r.Mode)), r.Cells)
 }
-
-const flagFrees = 1
 
 // DecodeCommitRecord reads a KindCommitRecord request. The cells do not alias body.
 func DecodeCommitRecord(body []byte) (r CommitRecord, err error) {
-	if len(body) < len(r.ID) {
+	if len(body) <= len(r.ID) || RecordMode(body[len(r.ID)]) > RecordWithdrawn {
 		return r, fmt.Errorf("commit record: %w", ErrMalformed)
 	}
 	body = body[copy(r.ID[:], body):]
-	r.Frees = len(body) > 0 && body[0] == flagFrees
-	r.Cells, err = decodeApply(body, flagIf(r.Frees, flagFrees))
+	r.Mode = RecordMode(body[0])
+	r.Cells, err = decodeApply(body, body[0])
 	return r, err
 }
 

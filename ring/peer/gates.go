@@ -26,7 +26,7 @@ const (
 // What version 7 introduced.
 const (
 	VersionSteps  Version = 7 // range removals in steps, and copies in pages
-	VersionDrains Version = 7 // transactions that drain or pass a full disk, in KindExec, KindTxn and KindApply
+	VersionDrains Version = 7 // transactions that drain or pass a full disk, in KindExec, KindTxn, KindApply and KindCommitRecord
 	VersionRewind Version = 7 // the event Stay, a Set that rewinds, and KindStay
 	VersionSizes  Version = 7 // KindSizes
 

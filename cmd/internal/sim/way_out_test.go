@@ -559,3 +559,32 @@ func TestTransactionsPassOneFullDisk(t *testing.T) {
 		})
 	}
 }
+
+// Disks fill at slightly different times, so a leader with room prepares what too few others can store. That transaction
+// must not commit later, when others have read what it replaces.
+func TestTransactionsBesideTwoFullDisks(t *testing.T) {
+	const queues = 6
+	for _, node := range []string{"eu1", "eu3"} {
+		inSite(t, 3, withMinFreeDisk, func(s *siteRun) {
+			s.each(node, queues, "RPUSH {#}wait c b a")
+			succeed(s.t, s.AwaitSettled())
+			free2, free3 := s.fillDisk("eu2"), s.fillDisk("eu3")
+			time.Sleep(2 * time.Second)
+			for q := range queues {
+				for range 2 {
+					got := s.do(node, fmt.Sprintf("EVAL redis.call('SET',KEYS[3],1)redis.call('RPOPLPUSH',KEYS[1],KEYS[2]) 3 {%d}wait {%[1]d}active {%[1]d}lock", q))
+					if !strings.Contains(got, "NOQUORUM") || !strings.Contains(got, "disk full") {
+						s.t.Errorf("%s answers %s", node, got)
+					}
+				}
+				s.want(node, fmt.Sprintf("RPOP {%d}wait", q), "a")
+			}
+			free2()
+			free3()
+			time.Sleep(10 * time.Second) // for any recovery
+			for q := range queues {
+				s.want(node, fmt.Sprintf("EXISTS {%d}active {%[1]d}lock", q), "(integer) 0")
+			}
+		})
+	}
+}

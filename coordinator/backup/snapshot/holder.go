@@ -108,6 +108,7 @@ func (h *holder) pauseAndCapture(paused context.Context, known []string) (_ *Loc
 	if h.replica.PauseLanes(paused) != nil {
 		return nil, errBusy
 	}
+	h.replica.CommitRecords().RevealAll()
 	for _, name := range h.router.Ring().Names() {
 		if !slices.Contains(known, name) {
 			return nil, fmt.Errorf("not all nodes know yet whether %s is a member", name)
