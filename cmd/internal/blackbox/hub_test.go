@@ -27,11 +27,13 @@ func TestDeletedBetweenTwoHalves(t *testing.T) {
 	c := startLab(t, 5)
 	by := c.preference("{k}") // three owners, and two others
 	first, hub := by[0], by[3]
-	// The first owner runs all DELs. It is slow for a while, so that the hub prefers another for SETs.
-	c.lab.Between([]*netlab.Host{hub.on}, []*netlab.Host{first.on}, netlab.Condition{Delay: 20 * time.Millisecond})
+	// The first owner runs all DELs. It is slow for a while, so that the hub prefers another for SETs. That one
+	// has to be twice as fast, which takes a longer delay on a busy machine.
 	tries := 0
 	eventually(t, "another owner runs SETs", func() error {
 		tries++
+		delay := time.Duration(min(20+tries, 60)) * time.Millisecond
+		c.lab.Between([]*netlab.Host{hub.on}, []*netlab.Host{first.on}, netlab.Condition{Delay: delay})
 		key := fmt.Sprint("{k}:try", tries)
 		hub.do("SET", key, 1)
 		hub.do("SET", fmt.Sprint("any", tries), 1) // lets the hub measure the owners' latencies

@@ -27,15 +27,13 @@ const (
 	alone
 )
 
-// most returns how many tests of this kind run at the same time. Under -race, nodes need
-// several times as much CPU.
+// most returns how many tests of this kind run at the same time. A cluster under load takes up to a
+// core of a slow machine. Under -race, nodes need several times as much CPU.
 func (c schedClass) most() int {
 	switch {
 	case c == alone, c == few && raceEnabled:
 		return 1
-	case c == few:
-		return 2 * runtime.NumCPU()
-	case raceEnabled:
+	case c == few, raceEnabled:
 		return runtime.NumCPU()
 	}
 	return 4 * runtime.NumCPU()
