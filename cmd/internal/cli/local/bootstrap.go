@@ -13,14 +13,19 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/cluster"
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 )
 
 // initIfNew founds the cluster if all its nodes are new. If one of them has a cluster
 // already, the others join it: a node whose folder was emptied must not found another one.
 func (w *watcher) initIfNew(ctx context.Context) error {
-	if w.areNew(ctx, w.configs) {
-		return cluster.Init(ctx, w.target)
+	if !w.areNew(ctx, w.configs) {
+		return nil
+	}
+	// Restarted nodes look new until they have compared their users. If those deny the login, there is a cluster.
+	if err := cluster.Init(ctx, w.target); !connect.IsDenied(err) {
+		return err
 	}
 	return nil
 }
