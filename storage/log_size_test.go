@@ -43,3 +43,39 @@ func TestOversizedLogIsNotRecycled(t *testing.T) {
 		}
 	}
 }
+
+// smallFS reports a disk of 8 MiB.
+type smallFS struct{ vfs.FS }
+
+func (smallFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{TotalBytes: 8 << 20, AvailBytes: 8 << 20}, nil
+}
+
+// The MANIFEST does not grow with the store's age.
+func TestManifestFitsTheDisk(t *testing.T) {
+	t.Parallel()
+	fs := smallFS{vfs.NewMem()}
+	s, err := Open(Options{Dir: "data", FS: fs})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 200 {
+		b := s.NewBatch()
+		if b.SetMeta(strings.Repeat("k", 1000), []byte("v")); s.Write(b) != nil || s.db.Flush() != nil {
+			t.Fatal("the batch is not flushed")
+		}
+	}
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+	var size int64
+	names, _ := fs.List("data")
+	for _, name := range names {
+		if info, err := fs.Stat(fs.PathJoin("data", name)); err == nil && strings.HasPrefix(name, "MANIFEST") {
+			size += info.Size()
+		}
+	}
+	if size == 0 || size > 200<<10 {
+		t.Errorf("the MANIFESTs of one row take %d bytes", size)
+	}
+}

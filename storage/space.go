@@ -221,6 +221,8 @@ func (t *tableSizes) fitToDisk(po *pebble.Options, disk int64) {
 	t.memTable, t.table = int64(po.MemTableSize), min(maxTable, disk/800)
 	po.LBaseMaxBytes = min(po.LBaseMaxBytes, disk/50)
 	t.baseLevel = po.LBaseMaxBytes
+	// The MANIFEST logs every flush and compaction, and no delete frees it. Pebble's own limit is 128 MiB, for each of two.
+	po.MaxManifestFileSize = disk / 400
 	for i := range po.TargetFileSizes {
 		po.TargetFileSizes[i] = min(2<<20<<i, t.table) // Pebble's own sizes have no limit
 	}
