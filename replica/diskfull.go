@@ -113,22 +113,20 @@ func (g *group) admitCell(b *ApplyBatch, n int) error {
 	if !ok {
 		return version.ErrNotMergeable
 	}
-	if head, ok := here.AsHead(); ok {
-		// A whole copy may write all its rows to the log, and to a table, before the old rows are gone.
-		if cell.IsCollection() && !cell.IsDelta && !here.Covers(kc.Cell) {
-			if err := g.admitBytes(storage.Delete, 2*cell.Size()); err != nil {
-				return err
-			}
-		}
+	head, isSplit := here.AsHead()
+	if isSplit {
 		if here, err = g.loadForMerge(key, kc.Key.Slot, head, cell); err != nil {
 			return err
 		}
 	}
-	if !here.GrowsWith(kc.Cell) {
-		return nil
+	merged := here.Apply(cell)
+	if isSplit && merged != here && !merged.IsHead() {
+		if err := g.admitRewrite(merged); err != nil {
+			return err
+		}
 	}
-	switch merged := here.Apply(cell); {
-	case merged == here, !merged.IsHead() && !here.GrowsWith(merged): // its values are replaced here
+	switch {
+	case merged == here, !here.GrowsWith(kc.Cell), !here.GrowsWith(merged): // it has no values, or they are replaced here
 		return nil
 	case here.IsCollection() && merged.DataBytes() < here.DataBytes(): // it removes more than it adds
 		return nil
@@ -140,6 +138,15 @@ func (g *group) admitCell(b *ApplyBatch, n int) error {
 		return g.admitBytes(max(b.Purpose, storage.Expired), kc.Cell.Size())
 	}
 	return g.admitBytes(b.Purpose, kc.Cell.Size())
+}
+
+// admitRewrite returns the reason to refuse new rows for all fields of a large collection, or nil. They are written to
+// the log, and to a table, before the old rows are gone.
+func (g *group) admitRewrite(c *version.Cell) error {
+	if g.diskFull == nil || c.DataBytes() == 0 {
+		return nil
+	}
+	return g.admitBytes(storage.Delete, 2*c.DataBytes())
 }
 
 // withoutExpiredValue returns what a full disk stores of a cell: of an expired string only the marker. Its owners

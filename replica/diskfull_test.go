@@ -110,3 +110,32 @@ func TestPurposesOnFullDisk(t *testing.T) {
 		}
 	})
 }
+
+// A whole cell does not name the fields that it removes. Merging it still writes only those, so a full disk has room.
+func TestWholeCellMergesInPlace(t *testing.T) {
+	g, other, k := startRig(t, storage.Options{}, Options{}), startRig(t, storage.Options{}, Options{}), keyOf(1)
+	defer g.close()
+	defer other.close()
+	must := func(_ []Update, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(g.update(editOf(k, "0", "removed")))
+	must(nil, other.apply(wire.KeyedCell{Key: k, Cell: g.get(k)}))
+	must(other.update(del(k), editOf(k, "1", "added")))
+	must(g.update(editOf(k, "0", manyNames(1000)...)))
+	theirs, _ := other.get(k).AsMergeable()
+	want := g.get(k).Apply(theirs)
+	before, _ := g.GetShallow(k)
+	head, _ := before.AsHead()
+
+	must(nil, g.apply(wire.KeyedCell{Key: k, Cell: theirs.Cell()}))
+	if after, _ := g.GetShallow(k); !after.HasRowSet(head.RowSet()) {
+		t.Error("all fields were written anew")
+	}
+	if v, _ := g.get(k).View(1); v.Len() != 1001 || g.get(k).Digest() != want.Digest() {
+		t.Errorf("the merge has %d fields, or differs from that of the whole cells", v.Len())
+	}
+}

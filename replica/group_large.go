@@ -50,14 +50,7 @@ func (g *group) loadWhole(key cache.Key, slot uint16, head version.Head) (*versi
 
 // loadForMerge returns a pending head with the fields that a merge with c needs.
 func (g *group) loadForMerge(key cache.Key, slot uint16, head version.Head, c version.Mergeable) (*version.Cell, error) {
-	fields, all := head.FieldsToMerge(c)
-	if all {
-		return g.loadWhole(key, slot, head)
-	}
-	return g.loadLarge(key, slot, head, func(l *collection.Loader) (*version.Cell, error) {
-		loaded, err := l.LoadFields(fields)
-		return loaded.Cell(), err
-	})
+	return g.loadLarge(key, slot, head, func(l *collection.Loader) (*version.Cell, error) { return l.LoadForMerge(c) })
 }
 
 // rebuild rewrites a large collection from its intact fields, merged with other, which is what the

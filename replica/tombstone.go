@@ -182,6 +182,9 @@ func (b *CollectBatch) run(g *group, n int) error {
 		// above the floor.
 		now := g.now - ClockMargin.Milliseconds()
 		if head, ok := p.cell.AsHead(); ok && len(head.Siblings(now)) > 0 { // only some fields are dead
+			if g.admitRewrite(p.cell) != nil {
+				return nil // the batch's other cells may free the space for it
+			}
 			whole, err := g.loadWhole(b.keys[n], a.Key.Slot, head)
 			if err == nil {
 				err = g.writeCollection(b.keys[n], a.Key.Slot, nil, whole.WithoutDead(now))

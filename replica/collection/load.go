@@ -178,6 +178,35 @@ func (l *Loader) LoadFields(wanted []version.Field) (version.Head, error) {
 	return head.With(found), nil
 }
 
+// LoadForMerge returns the head with the fields that a merge with c needs, or else the whole cell.
+func (l *Loader) LoadForMerge(c version.Mergeable) (_ *version.Cell, err error) {
+	fields, all := l.Head.FieldsToMerge(c)
+	if all {
+		if fields, all, err = l.findFieldsToMerge(c); err != nil {
+			return nil, err
+		}
+	}
+	if all {
+		return l.Whole()
+	}
+	head, err := l.LoadFields(fields)
+	return head.Cell(), err
+}
+
+// findFieldsToMerge gives up beyond half of the fields: it is then cheaper to write the others anew.
+func (l *Loader) findFieldsToMerge(c version.Mergeable) (fields []version.Field, all bool, err error) {
+	stored := func(yield func(version.Field) bool) {
+		from, to := rowkey.FieldRows(l.Row, l.Head.RowSet())
+		err = l.walk(from, to, false, func(row, value []byte, damaged error) (bool, error) {
+			f, err := DecodeField(row, value, damaged)
+			return err == nil && yield(f), err
+		})
+	}
+	v, _ := l.Head.View(0)
+	fields, all = l.Head.FindFieldsToMerge(c, stored, v.Len()/2)
+	return fields, all, err
+}
+
 // namedFields returns those of the wanted fields that exist. wanted is sorted.
 func (l *Loader) namedFields(wanted []version.Field, budget *loadBudget) (found []version.Field, err error) {
 	mayWalk := l.ForWrite

@@ -80,7 +80,8 @@ func footprintOf(members []zset.Member) (n int) {
 
 // GrowsWith reports whether merging w may make c need more space: w has a value that c lacks,
 // or an increment. Deletes, a new expiry for the same value, and a stream's metadata do not
-// count. A full disk accepts only cells for which it is false. w is whole or a delta. If c is a head, the fields of w are loaded into it.
+// count. A full disk accepts only cells for which it is false. w is whole, a delta, or the result
+// of a merge into c. If c is a head, the fields of w are loaded into it.
 func (c *Cell) GrowsWith(w *Cell) bool {
 	if c == nil {
 		c = &Cell{}
@@ -98,11 +99,8 @@ func (c *Cell) GrowsWith(w *Cell) bool {
 			return true
 		}
 	}
-	fields := c.fields()
-	if c.IsHead() {
-		fields = c.loaded
-	}
-	for _, f := range w.fields() {
+	fields := c.fieldsInMemory()
+	for _, f := range w.fieldsInMemory() {
 		var mine Field
 		if at, found := search(fields, &f); found {
 			mine = fields[at]
@@ -112,6 +110,14 @@ func (c *Cell) GrowsWith(w *Cell) bool {
 		}
 	}
 	return false
+}
+
+// fieldsInMemory returns the cell's fields; of a head, those that are loaded.
+func (c *Cell) fieldsInMemory() []Field {
+	if c.IsHead() {
+		return c.loaded
+	}
+	return c.fields()
 }
 
 // hasValue reports whether a version of the cell has this value.

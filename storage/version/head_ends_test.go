@@ -36,6 +36,9 @@ func (l *splitList) give(d *Cell) *Cell {
 	}
 	names, all := headOf(head).FieldsToMerge(mergeableOf(d))
 	if all {
+		names, all = headOf(head).FindFieldsToMerge(mergeableOf(d), slices.Values(l.rows), len(l.rows))
+	}
+	if all {
 		return headOf(head).Join(l.rows)
 	}
 	var fields []Field

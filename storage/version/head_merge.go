@@ -1,6 +1,7 @@
 package version
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/dynaring/dynaring/storage/version/hlc"
@@ -12,8 +13,8 @@ import (
 // this file keeps the head's aggregates up to date.
 
 // FieldsToMerge returns the fields that must be loaded into the head before d is merged. If all
-// is true, the head must be joined with all of its fields instead. The caller must not modify
-// the result.
+// is true, the head must be joined with all of its fields instead, or see [Head.FindFieldsToMerge].
+// The caller must not modify the result.
 func (h Head) FieldsToMerge(d Mergeable) (fields []Field, all bool) {
 	if d.cell == nil {
 		return nil, false
@@ -41,6 +42,27 @@ func (h Head) fieldsToMergeSlow(d Mergeable) (fields []Field, all bool) {
 	_, _, known := h.generationWith(d, mine, theirs)
 	isNew := len(theirs.Without(mine)) > 0
 	return h.touchedFields(d, theirs), !known || !d.isDelta() && isNew && theirs.Overlaps(h.clock())
+}
+
+// FindFieldsToMerge narrows down a merge for which [Head.FieldsToMerge] wants all fields. A whole cell does not name
+// the fields that it removes, so they are looked for among the stored ones, which are sorted. all stays true if d
+// has, or has observed, more than most fields.
+func (h Head) FindFieldsToMerge(d Mergeable, stored iter.Seq[Field], most int) (fields []Field, all bool) {
+	theirs := d.observed()
+	if _, _, known := h.generationWith(d, h.observed(), theirs); !known || h.isCoveredBy(theirs) || d.NumFields() > most {
+		return nil, true
+	}
+	var absent Field
+	for f := range stored {
+		if len(f.survivors(theirs, nil, &absent))+len(f.survivingContributions(theirs, nil, &absent)) == len(f.Live)+len(f.Contributions) {
+			continue
+		}
+		f.Name = slices.Clone(f.Name) // it shares its memory with the values
+		if fields = append(fields, f.blank()); len(fields) > most {
+			return nil, true
+		}
+	}
+	return sorted.Union(h.touchedFields(d, theirs), fields, compareFields, func(f, _ Field) Field { return f }), false
 }
 
 // generationWith returns the merged expiry field of the head and d, and its Begin. known is

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -82,14 +83,23 @@ func (s *splitCell) store(c *Cell) {
 }
 
 func (s *splitCell) merge(d *Cell) {
-	c := s.head
-	if c.IsHead() {
-		names, all := headOf(c).FieldsToMerge(mergeableOf(d))
-		if c = headOf(c).With(s.some(names)).Cell(); all {
-			c = s.whole()
-		}
+	s.store(mergeAny(s.loadForMerge(d), d).State())
+}
+
+// loadForMerge returns the cell with what a replica loads for a merge.
+func (s *splitCell) loadForMerge(d *Cell) *Cell {
+	head, ok := s.head.AsHead()
+	if !ok {
+		return s.head
 	}
-	s.store(mergeAny(c, d).State())
+	names, all := head.FieldsToMerge(mergeableOf(d))
+	if all {
+		names, all = head.FindFieldsToMerge(mergeableOf(d), slices.Values(s.some(slices.Collect(maps.Values(s.fields)))), math.MaxInt)
+	}
+	if all {
+		return s.whole()
+	}
+	return head.With(s.some(names)).Cell()
 }
 
 // A split collection merges as a whole one does, and has the same digest.

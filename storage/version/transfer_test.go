@@ -59,13 +59,7 @@ func (r *paged) forget() {
 }
 
 func (r *paged) merge(t told) {
-	c, d := r.cut.head, t.cell
-	if c.IsHead() {
-		names, all := headOf(c).FieldsToMerge(mergeableOf(d))
-		if c = headOf(c).With(r.cut.some(names)).Cell(); all {
-			c = r.cut.whole()
-		}
-	}
+	c, d := r.cut.loadForMerge(t.cell), t.cell
 	r.hears(t)
 	if r.last != nil && c.IsHead() {
 		d = headOf(c).FilterLate(mergeableOf(d), headOf(r.theirs), r.last).Cell()
