@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
 )
 
 // This file connects a Pipeline to the transaction engine, package txn.
@@ -84,7 +85,10 @@ func (e *executor) RunAsLeader(ctx context.Context, calls []*command.Call) {
 		p.setWrite(op, c)
 		op.Update.MayDefer, op.Update.InTxn = !sameSlot && !c.StoresCommitted, !c.StoresCommitted
 		op.Update.Frees = !grows // a full disk refuses all calls, or none
-		op.Drains = op.Drains || p.txn.Drains() || c.StoresCommitted && p.Env.Upgraded(peer.VersionDrains)
+		op.Purpose = max(op.Purpose, p.txn.Purpose())
+		if c.StoresCommitted && p.Env.Upgraded(peer.VersionDrains) {
+			op.Purpose = storage.Shrink // whatever has admitted its record
+		}
 	}
 	p.writeSlots(ctx, writes, MaxCalls, 0)
 	for i, c := range calls {

@@ -21,6 +21,9 @@ func HasExpiredValue(c *version.Cell, deadBy int64) bool {
 	return c != nil && !c.HasFields() && c.DataBytes() >= minFreedBytes && len(c.Siblings(deadBy)) == 0
 }
 
+// HasFullDisk is [storage.Store.IsFull].
+func (r *Replica) HasFullDisk() bool { return r.store.IsFull() }
+
 // admitBytes returns the reason for which a full disk refuses to add n bytes to the group, or nil.
 func (g *group) admitBytes(p storage.Purpose, n int) error {
 	if p == storage.Growth || g.r.store.Admit(p, g.admitted+n) != nil {
@@ -35,10 +38,10 @@ func (g *group) admitUpdate(u *Update) error {
 	switch {
 	case u.Frees || g.diskFull == nil:
 		return nil
-	case !u.Drains:
+	case u.Purpose == storage.Growth:
 		return g.diskFull
 	case g.isTxn:
-		return g.admitBytes(storage.Drain, u.Bytes)
+		return g.admitBytes(u.Purpose, u.Bytes)
 	}
 	return nil // admitBatch has admitted all of its transaction
 }
@@ -64,16 +67,16 @@ func (g *group) admitBatch(w *work) error {
 }
 
 func (g *group) admitUpdates(w *work) error {
-	frees, drained := false, 0
+	frees, purpose, added := false, storage.Growth, 0
 	for n := range w.ops {
 		u := &w.update.Ops[w.at(n)]
-		if frees = frees || u.Frees; u.Drains && !u.Frees {
-			drained += opBytes + u.Bytes
+		if frees = frees || u.Frees; u.Purpose != storage.Growth && !u.Frees {
+			purpose, added = max(purpose, u.Purpose), added+opBytes+u.Bytes
 		}
 	}
 	switch {
-	case drained > 0:
-		return g.admitBytes(storage.Drain, drained)
+	case added > 0:
+		return g.admitBytes(purpose, added)
 	case !frees:
 		return g.diskFull
 	}
@@ -97,8 +100,12 @@ func (g *group) admitRecord(b *CommitRecordBatch) error {
 		return nil
 	case b.Mode == wire.RecordGrows:
 		return g.diskFull
+	case b.Mode == wire.RecordUpkeep:
+		return g.admitBytes(storage.Upkeep, 2*added)
+	case b.Mode == wire.RecordDrains:
+		return g.admitBytes(storage.Drain, 2*added)
 	}
-	return g.admitBytes(storage.Drain, 2*added)
+	return g.admitBytes(storage.Shrink, 2*added)
 }
 
 // admitCell returns the reason to refuse the n-th cell of a batch, or nil.

@@ -71,6 +71,8 @@ type cost struct {
 	loaded  int // rows, which stay until the group ends
 	results int // versions and replies, which stay until the batch ends
 	stored  int // what the commit will take
+
+	growth int // of the keys and their data, which is no memory: see [Txn.Growth]
 }
 
 func (c *cost) total() int { return c.loaded + c.results + c.stored }

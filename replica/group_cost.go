@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/collection"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -56,15 +57,27 @@ func (g *group) countWrite(p *pending, u *Update, next *version.Cell) error {
 	if p.dirty && !next.IsCollection() { // only the last version of a string is stored
 		size = max(0, size-len(p.cell.Bytes()))
 	}
+	if g.isTxn {
+		g.cost.growth += dataBytes(u.Key, next) - dataBytes(u.Key, p.cell)
+	}
 	g.cost.results += heldCost(next)
 	g.cost.stored += (budget.PerStoredByte - 2*budget.PerHeldByte) * size // the version and its source count as held
 	return nil
+}
+
+// dataBytes returns the size of a key and its values.
+func dataBytes(k wire.Key, c *version.Cell) int {
+	if c == nil {
+		return 0
+	}
+	return len(k.Key) + c.DataBytes()
 }
 
 // chargeStep moves the cost of a private group to its transaction, whose lanes share one limit. The cost of
 // the commit is left to the coordinator, which may yet split the transaction.
 func (g *group) chargeStep(b *UpdateBatch) error {
 	total := b.Txn.loadedCost.Add(int64(g.cost.loaded)) + b.resultsCost.Add(int64(g.cost.results))
+	b.Txn.growth.Add(int64(g.cost.growth))
 	g.cost = cost{}
 	return g.r.RequestMemory.Check(int(total))
 }

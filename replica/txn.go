@@ -31,7 +31,11 @@ type Txn struct {
 	lanes     []txnLane             // indexed by lane; only that lane writes its entry
 
 	loadedCost atomic.Int64 // of its groups on all lanes
+	growth     atomic.Int64
 }
+
+// Growth returns by how many bytes the writes that the transaction has minted here change the size of the data.
+func (t *Txn) Growth() int64 { return t.growth.Load() }
 
 // txnLane is a transaction's state on one lane.
 type txnLane struct {

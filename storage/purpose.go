@@ -2,15 +2,21 @@ package storage
 
 // Purpose is what a write is for. It decides how much of a full disk's last space the write may take. Each purpose
 // leaves some to all later ones, so work that frees space never waits for work that does not (invariant: no dead end).
+//
+// The numbers of Growth, Drain and Shrink are a part of the peer protocol.
 type Purpose uint8
 
 const (
 	// Growth adds data. A full disk refuses it.
 	Growth Purpose = iota
+	// Upkeep is a script that removes something and adds a little, like one that pauses a queue. It may be a producer's.
+	Upkeep
 	// CatchUp adds what other replicas have, and a command has to see at this one.
 	CatchUp
 	// Drain is a transaction that removes an element and adds a little, as the worker of a queue does.
 	Drain
+	// Shrink is a script that adds values, but no more than it removes. It is the way out once Drain's space is used up.
+	Shrink
 	// Expired adds a key that has expired, which is collected only when all its owners have it.
 	Expired
 	// Delete replaces data by tombstones.
@@ -24,10 +30,14 @@ const (
 func (w *space) floor(p Purpose) uint64 {
 	eighth := w.reserveBytes() / reserveParts
 	switch p {
+	case Upkeep:
+		return w.minFree + w.working.Load()*3/4
 	case CatchUp:
 		return w.minFree + w.working.Load()/2
 	case Drain:
 		return w.minFree + w.working.Load()/2 - 2*eighth
+	case Shrink:
+		return w.minFree + w.working.Load()/4 - 3*eighth
 	case Expired:
 		return 5 * eighth
 	case Delete:
@@ -43,3 +53,6 @@ func (w *space) admits(full *DiskFullError, p Purpose, n int) bool {
 
 // Admit returns the [DiskFullError] that refuses n bytes for a purpose now, or nil.
 func (s *Store) Admit(p Purpose, n int) error { return s.space.err(p, n) }
+
+// IsFull reports whether the disk was full at its last check. Unlike Admit, it never asks the file system.
+func (s *Store) IsFull() bool { return s.space.full.Load() != nil }

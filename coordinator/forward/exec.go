@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -99,8 +100,8 @@ const (
 
 	// flagTwoSites is a bit of W, above every quorum ([ring.MaxN]).
 	flagTwoSites = 32
-	// flagDrains is such a bit of R; since peer.VersionDrains.
-	flagDrains = 32
+	// purposeUnit times the purpose is added to R in the same way; since peer.VersionDrains.
+	purposeUnit = 32
 
 	// classWithLeaf stands for command.RMW, with a Merkle leaf; since peer.VersionLeaves.
 	classWithLeaf = command.RMW + 1
@@ -137,10 +138,7 @@ func AppendExec(dst []byte, x *Exec, index []int32, left time.Duration) []byte {
 	}
 	dst = append(dst, format)
 	dst = binary.AppendUvarint(dst, uint64(max(0, x.Proto)))
-	r, w := max(0, x.R), max(0, x.W)
-	if x.Drains {
-		r |= flagDrains
-	}
+	r, w := max(0, x.R)+purposeUnit*int(x.Purpose), max(0, x.W)
 	dst = binary.AppendUvarint(dst, uint64(r))
 	if x.TwoSites {
 		w |= flagTwoSites
@@ -218,9 +216,9 @@ func DecodeExec(b []byte, x *Exec, args *[][]byte) (left time.Duration, err erro
 	if x.Shared = format == formatShared; format != formatExec && !x.Shared {
 		return 0, errBadExec
 	}
-	x.Proto, x.R, x.W = readSmall(&d), readSmall(&d), readSmall(&d)
+	x.Proto, x.R, x.W = readSmall(&d), d.UpTo(purposeUnit*int(storage.Shrink+1)-1), readSmall(&d)
 	x.W, x.TwoSites = x.W&^flagTwoSites, x.W&flagTwoSites != 0
-	x.R, x.Drains = x.R&^flagDrains, x.R&flagDrains != 0
+	x.R, x.Purpose = x.R%purposeUnit, storage.Purpose(x.R/purposeUnit)
 	micros := d.Uint()
 	n := readCount(&d, MaxCommands, 3)
 	x.Commands = slices.Grow(x.Commands[:0], n)

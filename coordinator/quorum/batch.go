@@ -146,7 +146,7 @@ func (b *batch) fillUpdates() {
 		b.updates.Ops = append(b.updates.Ops, op.Update)
 		u := &b.updates.Ops[len(b.updates.Ops)-1]
 		u.Owner, u.ExpiryIsFinal = b.groupOf(op.key).owner, b.states[op.key].read.expiryIsFinal
-		u.Drains, b.drains = op.Drains, b.drains || op.Drains
+		u.Purpose, b.purpose = op.Purpose, max(b.purpose, op.Purpose)
 		if op.TwoSites && op.Mode != ReadOnly { // the other site must be able to read the key by itself
 			u.WithValue, u.Projection.Bytes = true, nil
 		}

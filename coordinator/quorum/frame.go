@@ -4,27 +4,19 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
 )
 
 // frame locates a request in its group's body. It is complete without the bases at its end, which are
 // only for owners that know them.
 type frame struct{ from, bases, to int }
 
-// appendApply appends a KindApply request to dst.
-func appendApply(dst []byte, cells []wire.KeyedCell, drains bool) []byte {
-	from := len(dst)
-	if dst = wire.AppendApply(dst, cells); drains {
-		wire.MarkDrains(dst[from:])
-	}
-	return dst
-}
-
-// encode puts the group's cells into frames. drains is as in [route.Quorum].
-func (g *writeGroup) encode(drains bool) {
+// encode puts the group's cells into frames.
+func (g *writeGroup) encode(purpose storage.Purpose) {
 	for cells := g.cells; len(cells) > 0; {
 		n := cellsInFrame(cells, peer.MaxFrame-frameMargin)
 		f := frame{from: len(g.body)}
-		g.body = appendApply(g.body, cells[:n], drains)
+		g.body = wire.AppendApplyFor(g.body, cells[:n], purpose)
 		if f.bases = len(g.body); f.bases-f.from <= 2*route.SoftFrameBytes { // else there may be no room for them
 			g.body = wire.AppendBases(g.body, cells[:n])
 		}

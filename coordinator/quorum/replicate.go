@@ -7,6 +7,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
 )
 
 // This file sends a write's copies, and counts the answers. Most of it runs not on the caller's goroutine,
@@ -19,7 +20,7 @@ type replication struct {
 	route.Driver
 	q          *Quorums
 	origin     string // of forwarded writes; "": none
-	drains     bool   // see [route.Quorum.Drains]
+	purpose    storage.Purpose
 	claims     claims
 	groups     []writeGroup
 	nodes      []string      // scratch for groupFor: the other reachable nodes, current owners first
@@ -55,7 +56,7 @@ func (r *replication) reset() {
 	}
 	clear(r.nodes)
 	r.groups, r.legs, r.claims = r.groups[:0], r.legs[:0], r.claims[:0]
-	r.origin, r.drains, r.firstHedge, r.onProgress = "", false, 0, nil
+	r.origin, r.purpose, r.firstHedge, r.onProgress = "", storage.Growth, 0, nil
 	r.stage, r.refusal, r.diskFull, r.shadowed, r.open, r.overdue = queued, nil, "", nil, 0, false
 }
 
@@ -98,7 +99,7 @@ func (r *replication) sendGroups(bytes int) {
 	r.Mu.Unlock()
 	for g := range r.groups {
 		group := &r.groups[g]
-		group.encode(r.drains)
+		group.encode(r.purpose)
 		r.Mu.Lock()
 		first := len(r.legs)
 		if len(group.cells) > 0 {

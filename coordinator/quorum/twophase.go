@@ -10,7 +10,6 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/storage"
 )
 
 // Prepared is what a cross-slot transaction has written at one slot leader.
@@ -73,7 +72,7 @@ func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []
 	defer c.Leave()
 	defer q.writesInFlight.Begin().End()
 	idle := make(chan struct{})
-	c.idle, c.stage, c.began, c.appliedAt, c.drains = idle, durable, began, began, asked.Drains
+	c.idle, c.stage, c.began, c.appliedAt, c.purpose = idle, durable, began, began, asked.Purpose
 	c.Limits = q.router.Bounds(ctx, route.Limits{}, c.appliedAt)
 
 	v, staged, extra := q.router.View(), false, time.Duration(0)
@@ -157,7 +156,7 @@ func (c *commit) startCommit(extra time.Duration) []*writeLeg {
 	size := 0
 	for g := range c.groups {
 		group := &c.groups[g]
-		group.encode(c.drains)
+		group.encode(c.purpose)
 		size += len(group.body)
 		group.legs[0].covered = true   // a hint cannot replace the leader's copy
 		if group.legs[0].owner == "" { // the ring has changed: the leader is not an owner, and covers for none
@@ -216,7 +215,7 @@ func (c *commit) sendCoalesced(legs []*writeLeg) {
 			c.sendLegs(some)
 		default:
 			c.holdFor(some)
-			body := appendApply(nil, c.cellsOf(some), c.drains)
+			body := wire.AppendApplyFor(nil, c.cellsOf(some), c.purpose)
 			c.q.peers.Call(some[0].node, peer.Foreground, peer.KindApply, body, some[0].deadline, func(r peer.Reply) { answerAll(some, r) })
 		}
 	}
@@ -280,10 +279,7 @@ func answerAll(legs []*writeLeg, reply peer.Reply) {
 // applyLocally stores this node's own copy of cells that another leader has made. legs are one hint, or
 // any number of other copies, and the driver is held for each.
 func (r *replication) applyLocally(legs []*writeLeg) {
-	b := &replica.ApplyBatch{Cells: r.cellsOf(legs)}
-	if r.drains {
-		b.Purpose = storage.Drain
-	}
+	b := &replica.ApplyBatch{Cells: r.cellsOf(legs), Purpose: r.purpose}
 	if l := legs[0]; l.kind() == peer.KindHint {
 		b.For, b.IgnoreHintLimit = l.owner, l.force
 	}

@@ -175,7 +175,7 @@ func (t *twoPhase) sendPrepare(l *leader, kind MessageKind) error {
 		}
 		return ErrRetry
 	}
-	l.writes, l.minter, l.notFree = append(l.writes, r.Writes...), r.minter, r.notFree
+	l.writes, l.minter, l.notFree, l.growth = append(l.writes, r.Writes...), r.minter, r.notFree, r.growth
 	l.shipped = shippedOutcome{l.shipped.effects | r.shipped.effects, append(l.shipped.blind, r.shipped.blind...)}
 	l.messages++
 	l.locked, l.prepared = len(l.slots), l.prepared+len(msg.Exec.Commands)

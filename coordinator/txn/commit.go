@@ -27,11 +27,15 @@ func (t *twoPhase) Commit(ctx context.Context, e Effects) error {
 	if t.failed != nil {
 		return t.failed
 	}
-	t.effects, t.opts.Drains = e, t.opts.Drains || e.has(drains)
+	t.effects = e
+	mode, purpose := t.admission()
+	if t.opts.Purpose = purpose; mode == wire.RecordGrows && t.opts.diskFull != nil {
+		return t.opts.diskFull
+	}
 	if err := t.checkMemory(budget.PerStoredByte*t.size + budget.PerCopiedByte*t.copied); err != nil {
 		return err
 	}
-	record := wire.CommitRecord{ID: t.lease.id, Mode: t.recordMode(), Cells: t.allWrites()}
+	record := wire.CommitRecord{ID: t.lease.id, Mode: mode, Cells: t.allWrites()}
 	if err := t.checkRecoverable(record.Cells); err != nil {
 		return err
 	}
@@ -55,16 +59,6 @@ func (t *twoPhase) Commit(ctx context.Context, e Effects) error {
 		return route.ErrOneSite
 	}
 	return nil
-}
-
-func (t *twoPhase) recordMode() wire.RecordMode {
-	switch {
-	case !t.effects.has(grows):
-		return wire.RecordFrees
-	case t.opts.Drains:
-		return wire.RecordDrains
-	}
-	return wire.RecordGrows
 }
 
 // checkRecoverable refuses a MULTI or MSET whose commit record a node may lack the memory to recover:
@@ -120,7 +114,7 @@ func (t *twoPhase) storeWrites(ctx context.Context, record *wire.CommitRecord) (
 	}
 	timeout := t.commitTimeout(record.Cells)
 	var copies *recordCopies
-	if t.needsRecord(record.Cells) {
+	if t.needsRecord(record.Cells) || t.needsAdmission(need) {
 		holders := t.m.placeOwnCopy(others, need, len(t.opts.Watch) > 0)
 		if copies = t.m.replicateRecord(record, holders, need, time.Now().Add(timeout)); !copies.reachedQuorum() {
 			return nil, copies.withdraw(t.opts.Env)

@@ -15,6 +15,7 @@
 //	acquire.go     takes the slot locks, in lock order; lease.go renews their leases
 //	reroute.go     chooses another owner when a leader cannot prepare; retry.go, when it cannot run a command
 //	commit.go      second phase: commit record, commit at the leaders, replication
+//	full_disk.go   which transactions a full disk admits
 //	merge.go       group commit: one two-phase commit for the transactions that wait at this node
 //	units.go       MSET and DEL of one slot, which survive the death of their leader
 //	perslot.go     a one-phase commit for each slot, for what is too large

@@ -33,6 +33,8 @@ const (
 	linked
 	// removes: some call has removed elements from a collection.
 	removes
+	// deletes: some call deletes a key.
+	deletes
 )
 
 func (e Effects) has(flag effect) bool { return e.flags&flag != 0 }
@@ -74,6 +76,9 @@ func (t *Txn) noteCalls(calls []*command.Call) {
 		if c.Pops || c.Kind != version.String && !c.Grows() {
 			e.flags |= removes
 		}
+		if c.Touch == command.TouchDeletes {
+			e.flags |= deletes
+		}
 		if c.Grows() && !e.has(grows) {
 			if e.flags |= grows; e.has(removes) && !t.IsMerged() && !t.perSlot && t.opts.Env.Upgraded(peer.VersionDrains) {
 				e.flags |= drains
@@ -94,6 +99,3 @@ func (t *Txn) noteLinks() {
 		t.effects.flags |= linked
 	}
 }
-
-// Drains reports whether the transaction may add values to a full disk. t may be nil.
-func (t *Txn) Drains() bool { return t != nil && t.effects.has(drains) }

@@ -86,6 +86,7 @@ type Response struct {
 	// These answer a message with forWorkspace.
 	forWorkspace bool
 	minter       replica.Minter
+	growth       int64    // [replica.Txn.Growth] so far
 	notFree      []uint16 // of msgLockFree
 	shipped      shippedOutcome
 }
@@ -102,7 +103,7 @@ type shippedOutcome struct {
 //	          MsgRenew: the refusal; msgIsRunning: the subject; else: a frame of commands, if any
 //	response  state 1, then
 //	          Granted: the replies as bytes, and the writes as in KindApply;
-//	          stateForWorkspace: the minter, n, n × slot 2, effects 1, n, n × (db 1, key as bytes), and as Granted;
+//	          stateForWorkspace: the minter, n, n × slot 2, growth, effects 1, n, n × (db 1, key as bytes), and as Granted;
 //	          stateHasLed, stateNeverLed: each rival as bytes; else: the reason
 var errBadMessage = errors.New("malformed transaction message")
 
@@ -173,6 +174,7 @@ func DecodeMessage(b []byte) (*Message, error) {
 func (a *Response) append(dst []byte, x *forward.Exec) []byte {
 	if a.forWorkspace && a.State == locktable.Granted {
 		dst = appendSlots(command.AppendMinter(append(dst, byte(stateForWorkspace)), a.minter), a.notFree)
+		dst = binary.AppendVarint(dst, a.growth)
 		dst = binary.AppendUvarint(append(dst, byte(a.shipped.effects)), uint64(len(a.shipped.blind)))
 		for _, key := range a.shipped.blind {
 			dst = codec.AppendBytes(append(dst, key.DB), key.Key)
@@ -197,7 +199,8 @@ func DecodeResponse(b []byte, x *forward.Exec) (a Response, err error) {
 	switch a.State = locktable.State(d.Byte()); a.State {
 	case locktable.Granted:
 	case stateForWorkspace:
-		a.State, a.minter, a.notFree, a.shipped.effects = locktable.Granted, command.ReadMinter(&d), readSlots(&d), effect(d.Byte())
+		a.State, a.minter, a.notFree = locktable.Granted, command.ReadMinter(&d), readSlots(&d)
+		a.growth, a.shipped.effects = d.Int(), effect(d.Byte())
 		for range d.Count(2) {
 			a.shipped.blind = append(a.shipped.blind, wire.Key{DB: d.Byte(), Key: d.Bytes()})
 		}

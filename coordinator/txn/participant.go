@@ -150,7 +150,7 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 	if len(m.Exec.Commands) > 0 {
 		a = p.prepareCommands(l, node, m)
 	}
-	if a.forWorkspace = m.forWorkspace; mayMint {
+	if a.forWorkspace, a.growth = m.forWorkspace, l.Growth(); mayMint {
 		a.minter = p.replica.Minter()
 	}
 	return a

@@ -151,6 +151,7 @@ type leader struct {
 	cannotStore string // the Reason of that answer
 
 	writes  []wire.KeyedCell      // prepared
+	growth  int64                 // of the data, by those writes
 	counted int                   // how many of writes are in the transaction's size
 	indexed int                   // how many are in written, which few transactions ask for
 	written map[uint16][]wire.Key // the keys of writes, by slot

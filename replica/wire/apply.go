@@ -19,21 +19,22 @@ import (
 // mode requires. It says how long the request waited for a sync, so that a slow disk is not
 // mistaken for overload, and lists the shadowed writes. It is empty if there is nothing to say.
 //
-//	request  flags 1 (2: the cells drain, since peer.VersionDrains), n, n × (key, cell), and perhaps n × [Base]
+//	request  purpose 1 (0 before peer.VersionDrains), n, n × (key, cell), and perhaps n × [Base]
 //	answer   µs, n, n × (key, time)
 const (
 	minAppliedBytes = minKeyBytes + 1
 	appliedHeader   = 1 // bytes before n
-	flagDrains      = 2
 )
 
 // AppendApply appends a KindApply request to dst.
 func AppendApply(dst []byte, cells []KeyedCell) []byte {
-	return appendCells(append(dst, 0), cells)
+	return AppendApplyFor(dst, cells, storage.Growth)
 }
 
-// MarkDrains gives the cells of a KindApply request the purpose [storage.Drain].
-func MarkDrains(request []byte) { request[0] = flagDrains }
+// AppendApplyFor is AppendApply for a request that names a purpose.
+func AppendApplyFor(dst []byte, cells []KeyedCell, purpose storage.Purpose) []byte {
+	return appendCells(append(dst, byte(purpose)), cells)
+}
 
 // HasValues reports whether the cell can need more space at a replica, whatever that holds.
 func (kc KeyedCell) HasValues() bool {
@@ -121,11 +122,11 @@ func DecodeApply(body []byte) ([]KeyedCell, error) { return decodeApply(body, 0)
 
 // DecodeApplyFor is DecodeApply for a request that may name a purpose.
 func DecodeApplyFor(body []byte) ([]KeyedCell, storage.Purpose, error) {
-	flags, purpose := byte(0), storage.Growth
-	if len(body) > 0 && body[0] == flagDrains {
-		flags, purpose = flagDrains, storage.Drain
+	purpose := storage.Growth
+	if len(body) > 0 && (body[0] == byte(storage.Drain) || body[0] == byte(storage.Shrink)) {
+		purpose = storage.Purpose(body[0])
 	}
-	cells, err := decodeApply(body, flags)
+	cells, err := decodeApply(body, byte(purpose))
 	return cells, purpose, err
 }
 
@@ -243,9 +244,11 @@ const (
 	RecordGrows RecordMode = iota
 	// RecordFrees is accepted by a full disk.
 	RecordFrees
-	// RecordDrains is accepted by a full disk that has room for the purpose [storage.Drain].
+	// RecordDrains, RecordUpkeep and RecordShrinks are accepted by a full disk that has room for that [storage.Purpose].
 	RecordDrains
-	// RecordRecovered is accepted like RecordDrains, and cannot be withdrawn.
+	RecordUpkeep
+	RecordShrinks
+	// RecordRecovered is accepted like RecordShrinks, and cannot be withdrawn.
 	RecordRecovered
 	// RecordWithdrawn has no cells. It deletes the record durably, unless recovery may have begun to commit it.
 	RecordWithdrawn
