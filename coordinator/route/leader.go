@@ -32,7 +32,7 @@ func (rt *Router) HealthIn(v *View, node string, tried []string) Health {
 	switch {
 	case slices.Contains(tried, at) || at != "" && !rt.peers.Up(at):
 		return Unreachable
-	case rt.IsDegraded(at):
+	case rt.IsDegraded(at), at == "" && rt.replica.HasFullDisk(): // or it would stand in for owners that are no fuller
 		return Degraded
 	case at != "" && (!v.IsAlive(at) || rt.opts.Outliers.IsDoubted(at)):
 		return Suspected

@@ -1,6 +1,9 @@
 package txn
 
 import (
+	"errors"
+	"slices"
+
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 )
@@ -13,11 +16,13 @@ type refusals struct {
 }
 
 // add records that a leader has refused its slots.
-func (r *refusals) add(l *leader) {
+func (r *refusals) add(router *route.Router, l *leader) {
 	if r.bySlot == nil {
 		r.bySlot = map[uint16][]string{}
 	}
-	r.cannotStore = l.cannotStore
+	if r.cannotStore = l.cannotStore; r.cannotStore != "" {
+		router.Degrade(l.node, errors.New(r.cannotStore))
+	}
 	for _, slot := range l.slots {
 		r.bySlot[slot] = append(r.bySlot[slot], l.node)
 	}
@@ -27,7 +32,12 @@ func (r *refusals) add(l *leader) {
 // again, unless the cause is a disk: no stand-in replaces owners that can be reached.
 func (r *refusals) route(router *route.Router, slot uint16) (node string, err error) {
 	if refused := r.bySlot[slot]; len(refused) > 0 {
-		if node, standIn, err := router.RouteAround(slot, command.RMW, refused); err == nil && !standIn {
+		node, standIn, err := router.RouteAround(slot, command.RMW, refused)
+		for standIn && r.cannotStore != "" { // the router prefers them to degraded owners, which may still admit what frees space
+			refused = append(slices.Clip(refused), node)
+			node, standIn, err = router.RouteAround(slot, command.RMW, refused)
+		}
+		if err == nil && !standIn {
 			return node, nil
 		}
 		if r.cannotStore != "" {

@@ -232,7 +232,7 @@ func (t *twoPhase) prepare(ctx context.Context, b *Batch) error {
 	}
 	for _, l := range t.leaders {
 		if l.refused {
-			t.opts.refusals.add(l)
+			t.opts.refusals.add(t.m.router, l)
 		}
 		for n, i := range l.index {
 			b.Commands[i].Reply, b.Commands[i].Err = l.exec.Commands[n].Reply, l.exec.Commands[n].Err
