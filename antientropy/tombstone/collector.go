@@ -35,6 +35,8 @@ type Options struct {
 	Stalls *stall.Tracker // nil: none
 	// Write runs updates at this node, and replicates them; nil: no expired value is freed before it is collected.
 	Write func(context.Context, []replica.Update) error
+	// CanStore reports whether another member is up and takes writes. It is needed only with Write.
+	CanStore func(member string) bool
 }
 
 // Peers reaches the other nodes. *peer.Peers implements it.
@@ -72,7 +74,7 @@ type Collector struct {
 
 	// Only Run uses these.
 	scanner      scanner
-	expired      *scanner // of freeExpiredValues; nil while all members are there
+	expired      *scanner // of freeExpiredValues; nil while no member blocks collection
 	sweeps       sweeps
 	waiting      *waitlist
 	pending      []candidate // found, not confirmed yet
@@ -177,7 +179,7 @@ func (c *Collector) runRound(ctx context.Context, v *gossip.View) error {
 		c.sweeps = sweeps{keys: map[pin.Key]bool{}}
 	}
 	down := c.unreachable(v)
-	if down == nil && v.Ring.Scope().Suspension == nil || c.opts.Write == nil {
+	if down == nil && c.Status().HeldUp == "" && v.Ring.Scope().Suspension == nil || c.opts.Write == nil {
 		c.expired = nil
 	} else if err := c.freeExpiredValues(ctx, v.Ring); err != nil {
 		return err

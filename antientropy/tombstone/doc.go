@@ -15,7 +15,7 @@
 // docs/design/anti-entropy.md has the proof, and invariant_test.go checks it on a model.
 //
 // That needs a quiet key. The dead fields of a collection are also swept while it is busy (sweep.go), and
-// while a member is away, expired strings shrink to markers (expired_values.go).
+// while a member blocks collection, expired strings shrink to markers (expired_values.go).
 //
 // The package must never drop a cell unless every member of the ring has answered. So a member that
 // is down blocks collection until it returns or is removed.

@@ -10,22 +10,22 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// While a member is away, nothing is collected. This file meanwhile frees the values of expired strings,
+// While a member is away or has no room at all, nothing is collected. This file meanwhile frees the values of expired strings,
 // with ordinary writes, so that only a marker stays and is sent to that member. If the member has extended
 // an expiry, it has the value too ([version.Cell.FreeValues]).
 
-// freeExpiredValues does so in the slots whose first reachable owner this node is.
+// freeExpiredValues does so in the slots in which no owner before this node can store.
 func (c *Collector) freeExpiredValues(ctx context.Context, r *ring.Ring) error {
 	if c.expired == nil {
 		c.expired = new(c.scanner)
 		c.expired.reset()
 	}
-	isUp := func(owner string) bool { return owner == c.opts.Self || c.peers.Up(owner) }
+	canStore := func(owner string) bool { return owner == c.opts.Self || c.opts.CanStore(owner) }
 	search := search{
 		cells: c.store.Knobs.CollectCells,
 		inSlot: func(slot uint16) bool {
 			owners := r.Lookup(slot).Owners
-			first := slices.IndexFunc(owners, isUp)
+			first := slices.IndexFunc(owners, canStore)
 			return first >= 0 && owners[first] == c.opts.Self
 		},
 		wants: func(_ wire.Key, cell *version.Cell, deadBy int64) bool { return replica.HasExpiredValue(cell, deadBy) },

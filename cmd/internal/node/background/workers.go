@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/antientropy/tombstone"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/storage"
@@ -78,7 +79,7 @@ func New(o Options) *Workers {
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Collector = tombstone.NewCollector(tombstone.Options{
 		Self: self, Clock: o.Clock, Pace: b.Pacer, Stalls: b.Stalls, Budget: o.Store.Budget,
-		Write: o.Coordinator.FreeSpace,
+		Write: o.Coordinator.FreeSpace, CanStore: func(member string) bool { return o.Coordinator.Health(member) > route.Degraded },
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Decommission = antientropy.NewDecommission(antientropy.DecommissionOptions{
 		Self: self, Clock: o.Clock, Logger: o.Logger.With("part", "members"), Clients: o.Clients,
