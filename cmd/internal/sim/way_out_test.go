@@ -24,7 +24,8 @@ const (
 	smallFree   = 4 << 20 // --min-free-disk
 	fillBatch   = 64 << 10
 	wayOutLimit = 5 * time.Minute
-	// fillTime is how long after the start of the load its keys expire, if they do.
+	// fillTime is how long after the start of the load its keys expire, if they do, for each site: their round
+	// trips slow the load.
 	fillTime = 40 * time.Second
 )
 
@@ -119,7 +120,7 @@ type fullRun struct {
 func TestWayOut(t *testing.T) {
 	seeds := []uint64{360, 161, 182, 213, 324, 35, 356, 37, 58}
 	if testenv.IsLong() {
-		seeds = append(seeds, 199, 280, 14, 15, 215, 1798689565, 1798796675)
+		seeds = append(seeds, 199, 280, 14, 15, 215, 1798689565, 1798796675, 91254, 91255)
 	}
 	for _, seed := range chosenSeeds(seeds) {
 		r := &fullRun{remedy: remedies[seed%uint64(len(remedies))], rng: rand.New(rand.NewPCG(seed, 0)), acked: map[string]int{}}
@@ -144,6 +145,9 @@ func (r *fullRun) draw(seed uint64) (nodes int, _ Options) {
 		r.sites, all = append(r.sites, "us"), append(all, "us1", "us2", "us3")
 	}
 	r.small = [][]string{all, all, all[len(all)-1:], all[len(all)-3:], all[:2]}[r.rng.IntN(5)]
+	if r.filler.perKey == queueLength && slices.Equal(r.small, []string{"eu4"}) {
+		r.small = []string{"eu2"} // eu4 does not own the queue
+	}
 	switch r.name {
 	case "weight":
 		nodes, r.small = 4, []string{"eu2"}
@@ -170,7 +174,7 @@ func (r *fullRun) draw(seed uint64) (nodes int, _ Options) {
 }
 
 func (r *fullRun) run() {
-	if r.expiry = time.Now().Add(fillTime); r.filler.name == "XACK" {
+	if r.expiry = time.Now().Add(time.Duration(len(r.sites)) * fillTime); r.filler.name == "XACK" {
 		r.want("eu1", "XGROUP CREATE k0 g 0 MKSTREAM", "OK")
 	}
 	if r.name != "none for one node" {
@@ -541,50 +545,19 @@ func TestWayOutOfBacklog(t *testing.T) {
 	})
 }
 
-// A node with a full disk tries itself as slot leader again after a while. Its refusal sends a transaction on to the
-// next owner, as it does a single command.
-func TestTransactionsPassOneFullDisk(t *testing.T) {
-	for _, node := range []string{"eu1", "eu3"} {
-		inSite(t, 3, withMinFreeDisk, func(s *siteRun) {
-			free := s.fillDisk("eu3")
-			time.Sleep(2 * time.Second)
-			for n := range 20 {
-				s.want(node, fmt.Sprintf("MSET a%d 1 b%[1]d 2", n), "OK")
-				time.Sleep(time.Second)
-				s.want(node, fmt.Sprint("EVAL return(redis.call('INCR',KEYS[1])) 1 c", n), "(integer) 1")
-				time.Sleep(time.Second)
-			}
-			free()
-			succeed(t, s.AwaitSettled())
-		})
-	}
-}
-
-// Disks fill at slightly different times, so a leader with room prepares what too few others can store. That transaction
-// must not commit later, when others have read what it replaces.
-func TestTransactionsBesideTwoFullDisks(t *testing.T) {
-	const queues = 6
-	for _, node := range []string{"eu1", "eu3"} {
-		inSite(t, 3, withMinFreeDisk, func(s *siteRun) {
-			s.each(node, queues, "RPUSH {#}wait c b a")
-			succeed(s.t, s.AwaitSettled())
-			free2, free3 := s.fillDisk("eu2"), s.fillDisk("eu3")
-			time.Sleep(2 * time.Second)
-			for q := range queues {
-				for range 2 {
-					got := s.do(node, fmt.Sprintf("EVAL redis.call('SET',KEYS[3],1)redis.call('RPOPLPUSH',KEYS[1],KEYS[2]) 3 {%d}wait {%[1]d}active {%[1]d}lock", q))
-					if !strings.Contains(got, "NOQUORUM") || !strings.Contains(got, "disk full") {
-						s.t.Errorf("%s answers %s", node, got)
-					}
-				}
-				s.want(node, fmt.Sprintf("RPOP {%d}wait", q), "a")
-			}
-			free2()
-			free3()
-			time.Sleep(10 * time.Second) // for any recovery
-			for q := range queues {
-				s.want(node, fmt.Sprintf("EXISTS {%d}active {%[1]d}lock", q), "(integer) 0")
-			}
-		})
-	}
+// A disk without a free byte stops the collection of tombstones. The other nodes still free expired values.
+func TestValuesExpireBesideDiskWithoutRoom(t *testing.T) {
+	value := strings.Repeat("v", 10_000)
+	inSite(t, 3, withMinFreeDisk, func(s *siteRun) {
+		s.each("eu1", 30, "SET before# "+value+" EX 10")
+		s.Node("eu3").Disk.SetFree(1)
+		time.Sleep(2 * time.Second)
+		s.each("eu1", 30, "SET after# "+value+" EX 10")
+		time.Sleep(2 * time.Minute)
+		if stored, _ := s.storedAt("eu1"); stored[bytesStored] > 2*len(value) {
+			s.t.Errorf("eu1 keeps %d bytes", stored[bytesStored])
+		}
+		s.Node("eu3").Disk.SetFree(0)
+		s.awaitCollected(60, "eu")
+	})
 }

@@ -1,0 +1,115 @@
+package sim
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// This file checks which transactions full disks admit, and that those which they refuse have no effect.
+
+// The refusal of a full disk sends a transaction on to the next owner, as it does a single command.
+func TestTransactionsPassOneFullDisk(t *testing.T) {
+	for _, node := range []string{"eu1", "eu3"} {
+		inSite(t, 3, withMinFreeDisk, func(s *siteRun) {
+			free := s.fillDisk("eu3")
+			time.Sleep(2 * time.Second)
+			for n := range 20 {
+				s.want(node, fmt.Sprintf("MSET a%d 1 b%[1]d 2", n), "OK")
+				time.Sleep(time.Second)
+				s.want(node, fmt.Sprint("EVAL return(redis.call('INCR',KEYS[1])) 1 c", n), "(integer) 1")
+				time.Sleep(time.Second)
+			}
+			free()
+			succeed(t, s.AwaitSettled())
+		})
+	}
+}
+
+// Disks fill at slightly different times, so a leader with room prepares what too few others can store. That transaction
+// must not commit later, when others have read what it replaces.
+func TestTransactionsBesideTwoFullDisks(t *testing.T) {
+	const queues = 6
+	for _, node := range []string{"eu1", "eu3"} {
+		inSite(t, 3, withMinFreeDisk, func(s *siteRun) {
+			s.each(node, queues, "RPUSH {#}wait c b a")
+			succeed(s.t, s.AwaitSettled())
+			free2, free3 := s.fillDisk("eu2"), s.fillDisk("eu3")
+			time.Sleep(2 * time.Second)
+			for q := range queues {
+				for range 2 {
+					got := s.do(node, fmt.Sprintf("EVAL redis.call('SET',KEYS[3],1)redis.call('RPOPLPUSH',KEYS[1],KEYS[2]) 3 {%d}wait {%[1]d}active {%[1]d}lock", q))
+					if !strings.Contains(got, "NOQUORUM") || !strings.Contains(got, "disk full") {
+						s.t.Errorf("%s answers %s", node, got)
+					}
+				}
+				s.want(node, fmt.Sprintf("RPOP {%d}wait", q), "a")
+			}
+			free2()
+			free3()
+			time.Sleep(10 * time.Second) // for any recovery
+			for q := range queues {
+				s.want(node, fmt.Sprintf("EXISTS {%d}active {%[1]d}lock", q), "(integer) 0")
+			}
+		})
+	}
+}
+
+// A script that frees space runs in whatever order it adds and removes, even when workers have used up their space.
+func TestScriptsOnFullDisks(t *testing.T) {
+	const upkeep, drain, shrink, never = 0, 1, 2, -1
+	free := []uint64{upkeep: stallMinFree + 900<<10, drain: stallMinFree * 7 / 8, shrink: stallMinFree * 11 / 16}
+	scripts := []struct {
+		name, calls string
+		until       int // the last stage at which it runs
+	}{
+		{"producer", "SET new v; RPUSH wait new", never},
+		{"producer that trims", "RPUSH wait " + strings.Repeat("v", 5000) + "; LTRIM wait -9 -1", never},
+		{"pause", "HSET meta paused 1; DEL marker", upkeep},
+		{"worker", "LPOP wait; SET result " + strings.Repeat("v", 200), drain},
+		{"lock renewal", "SET lock token PX 600000; SREM stalled job", shrink},
+		{"clean", "LSET wait 0 gone; DEL job; LREM wait 0 gone; XADD events * cleaned 1", shrink},
+	}
+	for _, c := range []struct {
+		nodes, full int
+		prefix      string
+	}{{3, 3, "q%d:"}, {3, 2, "q%d:"}, {5, 5, "q%d:"}, {5, 5, "{q%d}"}} {
+		inSite(t, c.nodes, withMinFreeDisk, func(s *siteRun) {
+			eval := func(queue int, calls string) string {
+				prefix, body := fmt.Sprintf(c.prefix, queue), ""
+				for call := range strings.SplitSeq(calls, "; ") {
+					body += "redis.call('" + strings.ReplaceAll(strings.Replace(call, " ", " "+prefix, 1), " ", "','") + "'),"
+				}
+				return s.do(fmt.Sprint("eu", 1+queue%c.nodes), "EVAL return{"+body+"} 1 "+prefix+"wait")
+			}
+			for queue := range len(free) * len(scripts) {
+				eval(queue, "RPUSH wait a b; SET lock token; HSET job data "+strings.Repeat("v", 500))
+			}
+			for _, node := range s.Names() { // a start writes a table, and with that the working space is 1 MiB
+				succeed(s.t, s.Stop(node))
+				succeed(s.t, s.Start(node))
+				s.await(node, "EXISTS nothing", "(integer) 0")
+			}
+			succeed(s.t, s.AwaitSettled())
+			const state = "LRANGE wait 0 -1; PEXPIRETIME lock; HLEN meta; HLEN job; EXISTS new; EXISTS result"
+			for stage := range free {
+				for _, node := range s.Names()[:c.full] {
+					s.Node(node).Disk.SetFree(free[stage])
+				}
+				time.Sleep(3 * time.Second)
+				for i := range 4 * c.nodes { // a node learns of full disks from its first writes
+					eval(1000+i, "SET wait v")
+				}
+				for i, script := range scripts {
+					queue, runs := stage*len(scripts)+i, stage <= script.until
+					before, got := eval(queue, state), eval(queue, script.calls)
+					refused := strings.Contains(got, "NOQUORUM") && strings.Contains(got, "disk full")
+					if after := eval(queue, state); refused == runs || (after != before) != runs || strings.Contains(got, "UNCERTAIN") {
+						s.t.Errorf("%+v, stage %d: the %s answers %s, and turns %q into %.200q", c, stage, script.name, got, before, after)
+					}
+				}
+			}
+		})
+	}
+}
