@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestNodeWiped: a node dies, and its disk is lost. It is started under the same name with an
@@ -97,6 +99,46 @@ func (s *server) fill(leave uint64) (filler string) {
 		s.t.Fatalf("filling the disk of %s: %v", s.name, err)
 	}
 	return filler
+}
+
+// A node restores its own backup, although its disk has no room for the largest key twice. The restore keeps a
+// core busy, and would outlast its time limit beside the other tests.
+func TestRestoreOfKeyThatFillsTheDisk(t *testing.T) {
+	testenv.Medium(t)
+	const elements, size = 900, 60_000
+	s := startSmallDisk(t, 1, "--request-memory", "64MiB", "--timeout", "4s", "--durability", "interval").n(1)
+	file, value := filepath.Join(t.TempDir(), "all.rdb"), make([]byte, size)
+	run := func(code int, args ...string) {
+		t.Helper()
+		var got outcome
+		err := s.from.Do(func() error {
+			got = dynaring(t, append(args, "-a", s.addr(), "--pass", s.pass)...)
+			return nil
+		})
+		if err != nil || got.code != code {
+			t.Fatal(got, err)
+		}
+	}
+	for range elements {
+		rand.Read(value)
+		s.do("RPUSH", "list", value)
+	}
+	run(0, "backup", file)
+	s.do("SET", "list", "in the way")
+	run(1, "restore", file)
+	s.want("in the way", "GET", "list")
+	eventually(t, "the list's space is free", func() error {
+		used, err := s.infoNumber("dynaring_disk_bytes")
+		if used > elements*size/4 {
+			return fmt.Errorf("%d bytes are used", used)
+		}
+		return err
+	})
+	run(0, "restore", file, "--replace")
+	s.want(elements, "LLEN", "list")
+	s.want(string(value), "LINDEX", "list", -1)
+	s.want(-1, "TTL", "list")
+	s.want(1, "DBSIZE")
 }
 
 // TestFullDisk: a node with less free space than --min-free-disk refuses writes, and accepts

@@ -13,6 +13,6 @@
 // the key starts over under a new name. The temporary key expires if the process dies. The
 // fields of a hash get their expiries last, so that its length can be checked.
 //
-// The package must never overwrite a key unless told to, show a part of a key under its name, or
-// drop a key without counting it.
+// The package must never overwrite a key unless told to, or drop a key without counting it. It shows a
+// part of a key under its name only if the disks have no room to rename it (in_place.go).
 package loader

@@ -26,6 +26,8 @@ const (
 	temporaryTTL   = 2 * time.Minute
 	maxBuilds      = 5 // of one key from its first piece
 	cleanupTimeout = time.Second
+	// bytesPerElement is what an element costs a server beside its own bytes.
+	bytesPerElement = 64
 )
 
 var errTemporaryChanged = refusal{errors.New("its temporary key has expired, or another client has changed it: try again")}
@@ -71,6 +73,9 @@ func (wr *writer) storeLarge(ctx context.Context, w *write) error {
 		return err
 	}
 	b := w.builder
+	if b.inPlace {
+		return wr.storeInPlace(ctx, w)
+	}
 	again := b.complete
 	err := b.build(ctx)
 	if err == nil {
@@ -93,12 +98,20 @@ func (wr *writer) prepareBuilder(ctx context.Context, w *write) error {
 		if ok, err := old.resume(ctx); ok || err != nil {
 			return err
 		}
-		wr.removeTemporary(ctx, w.DB, old.name)
+		if old.exists || !old.inPlace { // else it may be another client's key
+			wr.removeTemporary(ctx, w.DB, old.name)
+		}
+		if old.exists && old.inPlace {
+			return errInterruptedInPlace
+		}
 	}
 	if w.builds++; w.builds > maxBuilds {
 		return refusal{fmt.Errorf("it was interrupted %d times: try again when the cluster is healthy", maxBuilds)}
 	}
 	w.builder = &builder{link: wr.link, name: temporaryName(w.slot), typ: datatype.OfRDB(w.spool.kind), spool: w.spool, now: wr.Now}
+	if wr.lacksRoomToRename(ctx, w.spool) {
+		w.builder.name, w.builder.inPlace, w.builder.replace = string(w.Name), true, wr.opts.Replace
+	}
 	return nil
 }
 
@@ -123,6 +136,8 @@ type builder struct {
 	typ   *datatype.Type
 	spool *spool
 	now   func() time.Time
+
+	inPlace, replace bool // name is the key's own (in_place.go); its old value is overwritten
 
 	exists, filled, complete bool  // filled: only the expiries of fields may be missing
 	length                   int64 // that the key must have by now
@@ -214,7 +229,11 @@ func (b *builder) create(ctx context.Context, v rdb.Value) error {
 	v.Expiries = nil // see expireFields
 	payload := rdb.Append(nil, v)
 	b.link.allowBytes(int64(len(payload)))
-	err := b.link.conn.Do(ctx, "restore", b.name, temporaryTTL.Milliseconds(), payload).Err()
+	command := []any{"restore", b.name, temporaryTTL.Milliseconds(), payload}
+	if b.replace {
+		command = append(command, "replace")
+	}
+	err := b.link.conn.Do(ctx, command...).Err()
 	b.exists, b.length = err == nil, int64(v.Len())
 	return err
 }
@@ -327,19 +346,23 @@ func (b *builder) setStreamPositions(ctx context.Context) error {
 	}))
 }
 
+// expiryCommand returns the command that replaces temporaryTTL by the key's own expiry.
+func (b *builder) expiryCommand(key *Key) []any {
+	if key.Expiry != 0 {
+		return []any{"pexpireat", b.name, key.Expiry}
+	}
+	return []any{"persist", b.name}
+}
+
 // rename gives the temporary key its expiry and its name. That is one transaction, so that the temporary
 // key always expires, unless the server has too little memory for that.
 func (b *builder) rename(ctx context.Context, key *Key, replace bool) error {
-	const bytesPerElement = 64 // a server's work, in terms of transfer
 	b.link.allowBytes(b.spool.bytes + bytesPerElement*b.length)
 	command := "renamenx"
 	if replace {
 		command = "rename"
 	}
-	expire := []any{"persist", b.name}
-	if key.Expiry != 0 {
-		expire = []any{"pexpireat", b.name, key.Expiry}
-	}
+	expire := b.expiryCommand(key)
 	var renamed *redis.Cmd
 	err := firstError(b.link.conn.TxPipelined(ctx, func(tx redis.Pipeliner) error {
 		tx.Do(ctx, expire...)

@@ -359,7 +359,7 @@ func (wr *writer) writeAlone(ctx context.Context, w *write) error {
 	}
 	same := false
 	err := wr.link.retry(ctx, w.DB, func() (err error) {
-		if wr.opts.firstStep() != stepOverwrite {
+		if wr.opts.firstStep() != stepOverwrite && !w.hasBegunInPlace() {
 			if same, err = wr.compareAlone(ctx, w, isEqual); same || err != nil || wr.opts.DryRun {
 				return err
 			}
