@@ -113,6 +113,8 @@ type fullRun struct {
 
 	sent  int            // values so far
 	acked map[string]int // by key, the values that were acknowledged
+	// mayStay are the collections with an UNCERTAIN write, which their PEXPIREAT may not have found if they have no other.
+	mayStay map[string]bool
 }
 
 // TestWayOut fills disks, applies a remedy while clients go on writing, and requires that all nodes take writes again. A
@@ -123,7 +125,7 @@ func TestWayOut(t *testing.T) {
 		seeds = append(seeds, 199, 280, 14, 15, 215, 1798689565, 1798796675, 91254, 91255)
 	}
 	for _, seed := range chosenSeeds(seeds) {
-		r := &fullRun{remedy: remedies[seed%uint64(len(remedies))], rng: rand.New(rand.NewPCG(seed, 0)), acked: map[string]int{}}
+		r := &fullRun{remedy: remedies[seed%uint64(len(remedies))], rng: rand.New(rand.NewPCG(seed, 0)), acked: map[string]int{}, mayStay: map[string]bool{}}
 		nodes, o := r.draw(seed)
 		t.Run(fmt.Sprintf("seed=%d,%s", seed, r.name), func(t *testing.T) {
 			t.Logf("%s in %v with %d nodes; small: %v, away: %q", r.filler.name, r.sites, nodes, r.small, r.away)
@@ -146,7 +148,7 @@ func (r *fullRun) draw(seed uint64) (nodes int, _ Options) {
 	}
 	r.small = [][]string{all, all, all[len(all)-1:], all[len(all)-3:], all[:2]}[r.rng.IntN(5)]
 	if r.filler.perKey == queueLength && slices.Equal(r.small, []string{"eu4"}) {
-		r.small = []string{"eu2"} // eu4 does not own the queue
+		nodes, r.small = 3, []string{"eu3"} // one of four may not own the queue
 	}
 	switch r.name {
 	case "weight":
@@ -266,8 +268,10 @@ func (r *fullRun) addValues() error {
 	}
 	replies, err := r.send(adds...)
 	for i, reply := range replies {
-		if firstError([]any{reply}) == nil {
+		if err := firstError([]any{reply}); err == nil {
 			r.acked[r.keyOf(first+i)]++
+		} else if len(expiries) > 0 && strings.HasPrefix(err.Error(), "UNCERTAIN") {
+			r.mayStay[r.keyOf(first+i)] = true
 		}
 	}
 	if len(expiries) > 0 {
@@ -364,7 +368,8 @@ func (r *fullRun) checkData() {
 			replies, err := r.client(r.nodesOf(site)[0]).Pipeline(counts...)
 			succeed(r.t, firstError(append(replies, err)))
 			for i, reply := range replies {
-				if key, n := counts[i][1], int(reply.(int64)); r.keeps && n < r.acked[key] || r.empties && n > 0 {
+				key, n := counts[i][1], int(reply.(int64))
+				if mayStay := r.mayStay[key] && r.acked[key] == 0; r.keeps && n < r.acked[key] || r.empties && n > 0 && !mayStay {
 					r.t.Fatalf("%s has %d values in site %s; %d were acknowledged", key, n, site, r.acked[key])
 				}
 			}
