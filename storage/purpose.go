@@ -31,9 +31,9 @@ func (w *space) floor(p Purpose) uint64 {
 	eighth := w.reserveBytes() / reserveParts
 	switch p {
 	case Upkeep:
-		return w.minFree + w.working.Load()*3/4
-	case CatchUp:
 		return w.minFree + w.working.Load()/2
+	case CatchUp:
+		return w.minFree + w.working.Load()/2 - eighth/2
 	case Drain:
 		return w.minFree + w.working.Load()/2 - 2*eighth
 	case Shrink:
