@@ -28,6 +28,7 @@ type poll struct {
 	next       int      // target to ask next
 	fallbacks  []string
 	sloppy     bool      // fallbacks are among the targets
+	seeksHints bool      // once the quorum is met, all other nodes are asked too: see readDriver.mayMissHints
 	hedgeAt    time.Time // when to ask a further node; zero: never
 	result     outcome
 }
@@ -97,6 +98,9 @@ func (p *poll) advance(settled bool, now time.Time, o peerState) {
 		switch result := p.tally.outcome(); {
 		case result == quorumMissed && !p.sloppy && !p.ownersSuffice(o):
 			p.addFallbacks(o)
+		case result == quorumMet && !p.sloppy && p.seeksHints:
+			for p.addFallbacks(o); p.askNext(now, o); {
+			}
 		case result == pending && (p.tally.shortfall() == 0 || !p.askNext(now, o)),
 			result == quorumMet && !settled && (p.tally.waiting()&p.tally.voters != 0 || p.askNext(now, o)):
 			return

@@ -153,6 +153,7 @@ type readDriver struct {
 	began       time.Time // no cell that it reads is older than this
 	rerouteBy   time.Time // until when refused groups are read again (reroute.go)
 	beforeWrite bool      // it reads for a write, so a stand-in's own replica is brought up to date too
+	onlyQuorum  bool      // no group seeks hints
 	items       []readItem
 	groups      []readGroup
 	first       int        // the groups before this one are resolved, or rerouted
@@ -227,7 +228,7 @@ func (d *readDriver) Reset() {
 		clear(l.got)
 		l.got, l.Body, l.Err = l.got[:0], route.KeepSmall(l.Body), nil
 	}
-	d.hasUnits, d.hasMonotonic = false, false
+	d.hasUnits, d.hasMonotonic, d.onlyQuorum = false, false, false
 	clear(d.items)
 	clear(d.asks)
 	clear(d.answers)
@@ -249,9 +250,10 @@ func (d *readDriver) addKey(v *route.View, p *ring.Preference, need int, key wir
 // addToGroup puts the n-th item into a group that has not been polled yet.
 func (d *readDriver) addToGroup(v *route.View, p *ring.Preference, n int32) {
 	need, size := d.items[n].need, askBytes+len(d.items[n].key.Key)
+	seeksHints := d.mayMissHints(v, p, &d.items[n])
 	for i := d.first; i < len(d.groups); i++ {
 		g := &d.groups[i]
-		if g.set == p.Set && g.tally.need == need && g.size+size <= route.SoftFrameBytes &&
+		if g.set == p.Set && g.tally.need == need && g.seeksHints == seeksHints && g.size+size <= route.SoftFrameBytes &&
 			(!g.tooFewOwners || slices.Equal(g.fallbacks, p.Fallbacks())) {
 			g.items = append(g.items, n)
 			g.size += size
@@ -261,7 +263,7 @@ func (d *readDriver) addToGroup(v *route.View, p *ring.Preference, n int32) {
 	d.groups = route.Grow(d.groups)
 	g := &d.groups[len(d.groups)-1]
 	g.set, g.size, g.poll = p.Set, size, d.q.newPoll(v, p, need, d.origin, g.targets)
-	g.tooFewOwners = g.tally.outcome() == quorumMissed
+	g.tooFewOwners, g.seeksHints = g.tally.outcome() == quorumMissed, seeksHints
 	g.items = append(g.items, n)
 }
 
@@ -315,8 +317,10 @@ func (d *readDriver) pollGroups(ctx context.Context, began time.Time) {
 		if timeout := d.q.router.Timeout(); now.Sub(began) > timeout/4 { // this node is busy
 			d.Deadline = d.AtLeast(timeout, now)
 		}
-		if d.groups[g].tooFewOwners {
-			d.startSloppy(&d.groups[g])
+		if group := &d.groups[g]; group.tooFewOwners {
+			d.startSloppy(group)
+		} else if group.seeksHints && !group.selfIsOwner() {
+			d.readLocalHints(group)
 		}
 		d.advance(g, now)
 	}

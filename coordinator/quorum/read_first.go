@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -78,8 +79,12 @@ func (q *Quorums) isBehind(w *Write) bool {
 // runReads runs the planned reads, and refuses the read-modify-writes of a key that cannot be read or merged.
 // An error that reroutes one write to another node applies to all writes of the key, so that they keep
 // their order.
-func (b *batch) runReads(ctx context.Context) {
-	rd, behind := b.newReader()
+func (b *batch) runReads(ctx context.Context) { b.readAndCatchUp(ctx, false) }
+
+// readAndCatchUp is runReads. If a full disk has no room for what the nodes beyond the quorum hold, it reads again without
+// them, so that deletes and pops go on (invariant: no dead end).
+func (b *batch) readAndCatchUp(ctx context.Context, onlyQuorum bool) {
+	rd, behind := b.newReader(onlyQuorum)
 	if rd == nil && len(behind) == 0 {
 		return
 	}
@@ -104,6 +109,11 @@ func (b *batch) runReads(ctx context.Context) {
 		}
 	}
 	if err := b.q.catchUp(ctx, behind, rd.began, within.Deadline, within.Last, false); err != nil {
+		if errors.Is(err, storage.ErrDiskFull) && slices.ContainsFunc(rd.groups, func(g readGroup) bool { return g.seeksHints }) {
+			rd.Leave()
+			b.readAndCatchUp(ctx, true)
+			return
+		}
 		for n := range rd.items {
 			if it := &rd.items[n]; it.behind {
 				b.states[it.tag].read.err = err
@@ -121,7 +131,7 @@ func (b *batch) runReads(ctx context.Context) {
 
 // newReader returns a driver for the keys that other nodes have to be asked for (nil: there are none). hinted
 // are the hints that a stand-in merges before its other writes, so that these replace them.
-func (b *batch) newReader() (rd *readDriver, hinted []wire.KeyedCell) {
+func (b *batch) newReader(onlyQuorum bool) (rd *readDriver, hinted []wire.KeyedCell) {
 	q := b.q
 	for u := range b.states {
 		key, read, owner := b.keys.keys[u].key, &b.states[u].read, b.groupOf(int32(u)).owner
@@ -137,11 +147,11 @@ func (b *batch) newReader() (rd *readDriver, hinted []wire.KeyedCell) {
 		switch {
 		case read.earlier >= read.r:
 		case owner && read.r == 1 && q.selfIsQuorum(p):
-		case owner && read.r == 2 && !read.strict && q.coversOrigin(p, key, b.origin, &read.origin):
+		case owner && read.r == 2 && !read.strict && !q.replica.HasFullDisk() && q.coversOrigin(p, key, b.origin, &read.origin):
 		default:
 			if rd == nil {
 				rd = q.readers.Get().(*readDriver)
-				rd.beforeWrite, rd.origin = true, b.origin
+				rd.beforeWrite, rd.onlyQuorum, rd.origin = true, onlyQuorum, b.origin
 			}
 			rd.addKey(&b.view, p, read.r, key, version.Projection{Names: read.fields}, u)
 			rd.items[len(rd.items)-1].strict = read.strict

@@ -39,6 +39,19 @@ func (q *Quorums) readFallbacks(p *ring.Preference, need int) []string {
 	return p.HintHolders()
 }
 
+// mayMissHints reports whether an item's owners answer reads, but may refuse the hints of acknowledged writes for as
+// long as their disks are full (invariant: read your writes). A command comes to a full owner, or to a stand-in, only if no
+// owner is known to have room. A large collection is left out: it is read from the local rows, which have no room for more.
+func (d *readDriver) mayMissHints(v *route.View, p *ring.Preference, it *readItem) bool {
+	q := d.q
+	if !q.replica.HasFullDisk() && (q.router.DegradedPeers() == 0 || q.router.HasOwnerThatStores(v, p)) ||
+		d.onlyQuorum || it.need < 2 || len(p.Fallbacks()) == 0 {
+		return false
+	}
+	local, err := q.replica.GetShallow(it.key)
+	return err == nil && !local.IsHead()
+}
+
 // startSloppy makes a group's quorum sloppy from the start, because too few owners can be
 // reached. If this node is not an owner, its own hints count as an answer.
 func (d *readDriver) startSloppy(g *readGroup) {
@@ -105,7 +118,7 @@ func (q *Quorums) strictQuorum(v *route.View, p *ring.Preference) int {
 // conclusive reports whether a group's answers decide each of its items: an owner has answered,
 // or some node holds a cell, and no answer had to be ignored.
 func (d *readDriver) conclusive(g *readGroup) bool {
-	if g.asksAll {
+	if g.asksAll || g.seeksHints {
 		return false
 	}
 	if g.ownerAnswered() {

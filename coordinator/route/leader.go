@@ -81,7 +81,7 @@ func pickLeader(p *ring.Preference, owners []string, health func(node string) He
 	return "", false, false
 }
 
-// ownerReachable reports whether some current owner is neither unreachable nor degraded.
-func (rt *Router) ownerReachable(v *View, p *ring.Preference) bool {
+// HasOwnerThatStores reports whether some current owner is neither unreachable nor degraded.
+func (rt *Router) HasOwnerThatStores(v *View, p *ring.Preference) bool {
 	return slices.ContainsFunc(p.Owners, func(o string) bool { return rt.HealthIn(v, o, nil) > Degraded })
 }

@@ -74,7 +74,7 @@ func (rt *Router) chooseNode(v *View, p *ring.Preference, class command.Class, t
 // MayStandIn reports whether this node, which is not a current owner, may run a write as a
 // stand-in. requested says that the write's origin asks for that.
 func (rt *Router) MayStandIn(v *View, p *ring.Preference, requested bool) bool {
-	return p.Role(rt.opts.Self) != ring.None && (requested || !rt.ownerReachable(v, p))
+	return p.Role(rt.opts.Self) != ring.None && (requested || !rt.HasOwnerThatStores(v, p))
 }
 
 // IsAlive reports whether gossip believes the node to be alive.
@@ -198,7 +198,7 @@ func (rt *Router) NeedsStandIn(v *View, slot uint16, node string) bool {
 		return false
 	}
 	p := v.Ring.Lookup(slot)
-	return !slices.Contains(p.Owners, node) && !rt.ownerReachable(v, p)
+	return !slices.Contains(p.Owners, node) && !rt.HasOwnerThatStores(v, p)
 }
 
 // Owns reports whether this node is a current owner of a slot.

@@ -56,10 +56,23 @@ func TestTransactionsBesideTwoFullDisks(t *testing.T) {
 	}
 }
 
+// justFull is the free space of a disk that has just become full, after writeTables.
+const justFull = stallMinFree + 900<<10
+
+// writeTables restarts the nodes. A start writes a table, and with that the working space is 1 MiB.
+func (s *siteRun) writeTables() {
+	for _, node := range s.Names() {
+		succeed(s.t, s.Stop(node))
+		succeed(s.t, s.Start(node))
+		s.await(node, "EXISTS nothing", "(integer) 0")
+	}
+	succeed(s.t, s.AwaitSettled())
+}
+
 // A script that frees space runs in whatever order it adds and removes, even when workers have used up their space.
 func TestScriptsOnFullDisks(t *testing.T) {
 	const upkeep, drain, shrink, never = 0, 1, 2, -1
-	free := []uint64{upkeep: stallMinFree + 900<<10, drain: stallMinFree * 7 / 8, shrink: stallMinFree * 11 / 16}
+	free := []uint64{upkeep: justFull, drain: stallMinFree * 7 / 8, shrink: stallMinFree * 11 / 16}
 	scripts := []struct {
 		name, calls string
 		until       int // the last stage at which it runs
@@ -86,12 +99,7 @@ func TestScriptsOnFullDisks(t *testing.T) {
 			for queue := range len(free) * len(scripts) {
 				eval(queue, "RPUSH wait a b; SET lock token; HSET job data "+strings.Repeat("v", 500))
 			}
-			for _, node := range s.Names() { // a start writes a table, and with that the working space is 1 MiB
-				succeed(s.t, s.Stop(node))
-				succeed(s.t, s.Start(node))
-				s.await(node, "EXISTS nothing", "(integer) 0")
-			}
-			succeed(s.t, s.AwaitSettled())
+			s.writeTables()
 			const state = "LRANGE wait 0 -1; PEXPIRETIME lock; HLEN meta; HLEN job; EXISTS new; EXISTS result"
 			for stage := range free {
 				for _, node := range s.Names()[:c.full] {

@@ -566,3 +566,41 @@ func TestValuesExpireBesideDiskWithoutRoom(t *testing.T) {
 		s.awaitCollected(60, "eu")
 	})
 }
+
+// Disks fill one after the other, so fallbacks acknowledge the last writes, which no owner can take from them.
+func TestReadsFindHintsOfFullOwners(t *testing.T) {
+	const keys = 60
+	for _, full := range []int{3, 5} {
+		inSite(t, 5, withMinFreeDisk, func(s *siteRun) {
+			setFree := func(nodes int, bytes uint64) {
+				for _, node := range s.Names()[:nodes] {
+					s.Node(node).Disk.SetFree(bytes)
+				}
+				time.Sleep(2 * time.Second)
+			}
+			s.writeTables()
+			setFree(3, justFull)
+			for i := range keys {
+				s.await("eu4", fmt.Sprint("SET k", i, " v"), "OK")
+			}
+			setFree(full, justFull)
+			for i := range keys {
+				for _, node := range s.Names() {
+					s.want(node, fmt.Sprint("GET k", i), "v")
+				}
+				if i < keys/2 {
+					s.want(fmt.Sprint("eu", 1+i%5), fmt.Sprint("DEL k", i), "(integer) 1")
+				}
+			}
+			setFree(full, stallMinFree*5/8) // no room to catch up, but deletes go on
+			for i := keys / 2; i < keys; i++ {
+				s.want(fmt.Sprint("eu", 1+i%5), fmt.Sprint("DEL k", i), "(integer)")
+			}
+			setFree(full, 0)
+			succeed(s.t, s.AwaitSettled())
+			for i := range keys / 2 {
+				s.want("eu1", fmt.Sprint("EXISTS k", i), "(integer) 0")
+			}
+		})
+	}
+}
