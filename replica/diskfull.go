@@ -86,6 +86,11 @@ func (g *group) admitUpdates(w *work) error {
 // admitRecord returns the reason to refuse a new commit record, or nil. A transaction can no longer abort once it
 // has its record, so there has to be room for its writes too.
 func (g *group) admitRecord(b *CommitRecordBatch) error {
+	if b.Mode != wire.RecordFrees && b.Mode != wire.RecordRecovered {
+		if err := g.r.store.AdmitLarge(b.size, 4); err != nil { // two batches: the record and the writes
+			return err
+		}
+	}
 	if g.diskFull == nil || b.Mode == wire.RecordFrees {
 		return nil
 	}

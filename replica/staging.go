@@ -87,6 +87,9 @@ func markerName(rowSet uint32) string { return fmt.Sprintf("%s%08x", stagedPrefi
 // stageRows writes the marker, and then the rows.
 func (st stager) stageRows(s *staged) error {
 	r := st.r
+	if err := r.store.AdmitLarge(s.whole.Size(), 1); err != nil {
+		return err
+	}
 	marker := r.store.NewBatch()
 	marker.SetMeta(markerName(s.changes.RowSet), s.changes.Row)
 	if err := r.store.Write(marker); err != nil {

@@ -235,6 +235,9 @@ func (s *Store) admit(b *Batch) error {
 	if err := s.space.admit(b.purpose); err != nil {
 		return err
 	}
+	if err := s.AdmitLarge(b.Size(), 2); err != nil {
+		return err
+	}
 	if !s.refs.acquire() {
 		return ErrClosed
 	}

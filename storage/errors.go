@@ -47,6 +47,7 @@ type DiskFullError struct {
 
 	room    uint64 // bytes that are free, with the reserve and what compactions will return
 	waiting bool   // a write waits for space
+	write   uint64 // not 0: only a write of so many bytes is refused
 }
 
 // Error says how much space is missing, and what to do.
@@ -54,6 +55,10 @@ func (e *DiskFullError) Error() string {
 	help := "delete keys, free some space or enlarge the disk"
 	if e.Spent {
 		help = "free some space or enlarge the disk"
+	}
+	if e.write > 0 {
+		return fmt.Sprintf("disk full: %s has %s free and needs %s for a write of %s; %s",
+			e.Dir, formatBytes(e.Free), formatBytes(e.Need), formatBytes(e.write), help)
 	}
 	if e.Free >= e.Need {
 		return fmt.Sprintf("disk full: %s may take no more, as by a quota; %s, writes resume by themselves", e.Dir, help)

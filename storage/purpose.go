@@ -56,3 +56,21 @@ func (s *Store) Admit(p Purpose, n int) error { return s.space.err(p, n) }
 
 // IsFull reports whether the disk was full at its last check. Unlike Admit, it never asks the file system.
 func (s *Store) IsFull() bool { return s.space.full.Load() != nil }
+
+// minLargeWrite is the size from which one write could take the reserve of a disk that is not full yet.
+const minLargeWrite = 4 << 20
+
+// AdmitLarge returns a [DiskFullError] if so many copies of a large write of n bytes would leave no space for deletes,
+// whether or not the disk is full now. A batch has two copies for a while: in the log, and in a table.
+func (s *Store) AdmitLarge(n, copies int) error {
+	w := &s.space
+	if n < minLargeWrite || w.minFree == 0 {
+		return nil
+	}
+	held := w.reserve.held.Load()
+	free, known := w.available()
+	if need := w.floor(Expired) + uint64(n*copies); known && free+held < need {
+		return &DiskFullError{Dir: w.dir, Free: free, Need: need - held, write: uint64(n)}
+	}
+	return nil
+}

@@ -121,3 +121,29 @@ func TestScriptsOnFullDisks(t *testing.T) {
 		})
 	}
 }
+
+// A write that is larger than the free space is refused, although no disk is full yet.
+func TestLargeWritesLeaveTheReserve(t *testing.T) {
+	inSite(t, 3, withMinFreeDisk, func(s *siteRun) {
+		value := strings.Repeat("v", 1<<20)
+		s.each("eu1", 6, "RPUSH {a}list "+value)
+		setFree := func(bytes uint64) {
+			for _, node := range s.Names() {
+				s.Node(node).Disk.SetFree(bytes)
+			}
+			time.Sleep(2 * time.Second)
+		}
+		setFree(2 * stallMinFree)
+		for _, command := range []string{"RENAME {a}list {a}new", "RENAME {a}list new", "COPY {a}list new", "SET new " + strings.Repeat(value, 6)} {
+			if got := s.do("eu1", command); !strings.Contains(got, "for a write of 6.0 MiB") || strings.Contains(got, "UNCERTAIN") {
+				s.t.Errorf("%.30s answers %s", command, got)
+			}
+			s.want("eu2", "SET small v", "OK")
+		}
+		setFree(0)
+		time.Sleep(10 * time.Second) // for any recovery
+		s.want("eu3", "EXISTS new {a}new", "(integer) 0")
+		s.want("eu3", "RENAME {a}list new", "OK")
+		s.want("eu3", "LLEN new", "(integer) 6")
+	})
+}

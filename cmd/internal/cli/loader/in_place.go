@@ -13,9 +13,9 @@ import (
 
 const (
 	// minInPlaceBytes is the size below which a copy fits into the space that a node keeps free.
-	minInPlaceBytes = 8 << 20
-	// A RENAME takes space for the key, its copy and their log, beside spareDiskBytes that a node keeps free.
-	renameCopies, spareDiskBytes = 3, 128 << 20
+	minInPlaceBytes = 4 << 20
+	// A RENAME takes space for the key, and twice each for its commit record and its copy, beside spareDiskBytes that a node keeps free.
+	renameCopies, spareDiskBytes = 5, 128 << 20
 )
 
 var (
