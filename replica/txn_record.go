@@ -128,9 +128,9 @@ func (s *CommitRecords) advance(id wire.TxnID, from, to recordState) (was record
 }
 
 func (b *CommitRecordBatch) write(to *storage.Batch) {
-	if len(b.Cells) > 0 {
+	if b.isNew { // else each attempt at recovery would take its space again
 		to.SetCommitRecord(b.ID[:], b.size, func(dst []byte) []byte { return wire.AppendApply(dst, b.Cells) })
-	} else {
+	} else if len(b.Cells) == 0 {
 		to.Delete(rowkey.CommitRecord(b.ID[:]))
 	}
 }
@@ -216,7 +216,10 @@ func (s *CommitRecords) load() error {
 		s.insert(all, len(value), -time.Hour) // stale at once
 		return true, nil
 	})
-	return errors.Join(err, s.r.store.Write(damagedRows))
+	if failed := s.r.store.Write(damagedRows); !errors.Is(failed, storage.ErrDiskFull) { // else the next start tries again
+		err = errors.Join(err, failed)
+	}
+	return err
 }
 
 func decodeCommitRecord(row, value []byte, damaged error) (record wire.CommitRecord, err error) {

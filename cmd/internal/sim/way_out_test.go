@@ -604,3 +604,14 @@ func TestReadsFindHintsOfFullOwners(t *testing.T) {
 		})
 	}
 }
+
+// A node starts and serves reads on a disk whose reserve is used up.
+func TestStartWithoutReserve(t *testing.T) {
+	inSite(t, 1, withMinFreeDisk, func(s *siteRun) {
+		s.want("eu1", "SET k v", "OK")
+		succeed(s.t, s.Stop("eu1"))
+		s.Node("eu1").Disk.SetFree(stallMinFree / 4)
+		succeed(s.t, s.Start("eu1"))
+		s.await("eu1", "STRLEN k", "(integer) 1")
+	})
+}
