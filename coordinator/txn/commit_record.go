@@ -141,16 +141,13 @@ func (p *Participant) replicateRecord(r *wire.CommitRecord, nodes []string, need
 func (p *Participant) rereplicateRecord(r *wire.CommitRecord) *recordCopies {
 	r.Mode = wire.RecordRecovered
 	need := p.router.WriteQuorum(0, len(p.router.Ring().Members()))
-	return p.replicateRecord(r, p.placeOwnCopy(p.recordHolders(nil, need), need, false), need, time.Now().Add(p.router.Timeout()+p.bulkTime(r.Cells)))
+	return p.replicateRecord(r, p.placeOwnCopy(p.recordHolders(nil, need), need, false), need, time.Now().Add(p.router.Timeout()+bulkTime(r.Cells)))
 }
 
-// bulkTime returns the extra time that very large collections among cells need to reach another
-// node's disk.
-func (p *Participant) bulkTime(cells []wire.KeyedCell) time.Duration {
-	if !p.replica.AnyStaged(cells) {
-		return 0
-	}
-	return wire.StoreTime(cells)
+// bulkTime returns the extra time that large cells need to reach another node's disk. With too little, their
+// recovery would fail for ever.
+func bulkTime(cells []wire.KeyedCell) time.Duration {
+	return 2*route.TransferTime(wire.ApplySize(cells)) + wire.StoreTime(cells)
 }
 
 // sendRecord has a node store or delete a record; "" is this node. body is the encoding of r.
