@@ -257,6 +257,11 @@ func TestRestoreIntoAStricterCluster(t *testing.T) {
 	wantFailure(t, "a stray argument", dynaring(t, "restore", dir, "replace", "-a", n1.addr()), `unexpected argument "replace"`)
 	wantSummary(t, dynaring(t, "restore", dir, "-a", n1.addr()), "dynaring at "+n1.addr(), "only the newest value")
 	wantContents(t, n1, map[string]string{`0 "cart"`: "string -1 bread"})
+	same := startCluster(t, 1, "--max-siblings", "3").n(1)
+	wantSummary(t, dynaring(t, "restore", dir, "-a", same.addr()), "Restored")
+	if got := fmt.Sprint(same.do("DGET", "cart")); !strings.Contains(got, "milk") || !strings.Contains(got, "eggs") {
+		t.Errorf("a key at the limit has the siblings %s", got)
+	}
 
 	n1.changeUsers("SETUSER", "default", ">secret")
 	restored := dynaring(t, "restore", dir, "-a", n1.addr(), "--pass", "secret", "--users", "--replace")

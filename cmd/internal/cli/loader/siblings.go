@@ -50,8 +50,11 @@ func (wr *writer) storeSiblings(ctx context.Context, w *write) error {
 func (wr *writer) putVersions(ctx context.Context, name []byte, versions []rdbfile.Sibling) error {
 	return firstError(wr.link.conn.TxPipelined(ctx, func(tx redis.Pipeliner) error {
 		tx.Do(ctx, "del", name)
-		for _, v := range versions {
+		for i, v := range versions {
 			args := []any{"dput", name, v.Value}
+			if i == 0 {
+				args[0] = "set" // it replaces the tombstone, which would count against --max-siblings
+			}
 			if v.Expiry != 0 {
 				args = append(args, "pxat", v.Expiry)
 			}
