@@ -57,14 +57,14 @@ func (s *Store) Admit(p Purpose, n int) error { return s.space.err(p, n) }
 // IsFull reports whether the disk was full at its last check. Unlike Admit, it never asks the file system.
 func (s *Store) IsFull() bool { return s.space.full.Load() != nil }
 
-// minLargeWrite is the size from which one write could take the reserve of a disk that is not full yet.
-const minLargeWrite = 4 << 20
+// largeShare: from this fraction (1/n) of the reserve on, a few writes could use it up before the disk counts as full.
+const largeShare = 16
 
 // AdmitLarge returns a [DiskFullError] if so many copies of a large write of n bytes would leave no space for deletes,
 // whether or not the disk is full now. A batch has two copies for a while: in the log, and in a table.
 func (s *Store) AdmitLarge(n, copies int) error {
 	w := &s.space
-	if n < minLargeWrite || w.minFree == 0 {
+	if uint64(n) < w.reserveBytes()/largeShare || w.minFree == 0 {
 		return nil
 	}
 	held := w.reserve.held.Load()
