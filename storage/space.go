@@ -203,6 +203,7 @@ var errReservedForDeletes = fmt.Errorf("the rest of the disk is kept for deletes
 type tableSizes struct{ memTable, table, baseLevel int64 }
 
 const (
+	minTable  = 48 << 10 // the MANIFEST has two keys of each table, which may be long
 	maxTable  = 16 << 20
 	largeDisk = 16 << 30 // on it no table has to be smaller than usual
 	// overlap is about how many bottom tables one compaction takes: Pebble's levels grow
@@ -218,7 +219,7 @@ func (t *tableSizes) fitToDisk(po *pebble.Options, disk int64) {
 		po.MemTableSize = max(uint64(disk/200), minMemTableBytes)
 		po.L0CompactionThreshold = 4 // but no earlier stall: deletes must go on while compactions lack space
 	}
-	t.memTable, t.table = int64(po.MemTableSize), min(maxTable, disk/800)
+	t.memTable, t.table = int64(po.MemTableSize), min(maxTable, max(minTable, disk/800))
 	po.LBaseMaxBytes = min(po.LBaseMaxBytes, disk/50)
 	t.baseLevel = po.LBaseMaxBytes
 	// The MANIFEST logs every flush and compaction, and no delete frees it. Pebble's own limit is 128 MiB, for each of two.
