@@ -137,6 +137,11 @@ func (g *group) admitCell(b *ApplyBatch, n int) error {
 			return err
 		}
 	}
+	if addsPasts(here, merged) { // a pull removes the same fields without them, and must have room for that
+		if err := g.admitBytes(storage.Shrink, len(merged.Bytes())); err != nil {
+			return err
+		}
+	}
 	switch {
 	case merged == here, !here.GrowsWith(kc.Cell), !here.GrowsWith(merged): // it has no values, or they are replaced here
 		return nil
@@ -150,6 +155,12 @@ func (g *group) admitCell(b *ApplyBatch, n int) error {
 		return g.admitBytes(max(b.Purpose, storage.Expired), kc.Cell.Size())
 	}
 	return g.admitBytes(b.Purpose, kc.Cell.Size())
+}
+
+// addsPasts reports whether a merge adds to the head of a collection that has missed writes. Such a head records the name
+// of each removed field, even of one that it never had.
+func addsPasts(was, now *version.Cell) bool {
+	return now.IsHead() && len(now.Missing) > 0 && now.NumFields() > was.NumFields()
 }
 
 // admitRewrite returns the reason to refuse new rows for all fields of a large collection, or nil. They are written to

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/cache"
+	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/wakeup"
@@ -40,6 +41,9 @@ func (g *group) unspill(key cache.Key, slot uint16) error {
 	head, err = g.loaderFor(p, head).HeadWithPasts(version.Span{})
 	if err != nil {
 		return err
+	}
+	if g.admitBytes(storage.Expired, 2*len(head.Bytes())) != nil {
+		return nil // it is tried again
 	}
 	return g.writeCollection(key, slot, nil, head.Cell())
 }
