@@ -60,7 +60,7 @@ func (s *Store) IsFull() bool { return s.space.full.Load() != nil }
 // largeShare: from this fraction (1/n) of the reserve on, a few writes could use it up before the disk counts as full.
 const largeShare = 16
 
-// AdmitLarge returns a [DiskFullError] if so many copies of a large write of n bytes would leave no space for deletes,
+// AdmitLarge returns a [DiskFullError] if so many copies of a large write of n bytes would use up the reserve,
 // whether or not the disk is full now. A batch has two copies for a while: in the log, and in a table.
 func (s *Store) AdmitLarge(n, copies int) error {
 	w := &s.space
@@ -69,7 +69,7 @@ func (s *Store) AdmitLarge(n, copies int) error {
 	}
 	held := w.reserve.held.Load()
 	free, known := w.available()
-	if need := w.floor(Expired) + uint64(n*copies); known && free+held < need {
+	if need := w.floor(Drop) + uint64(n*copies); known && free+held < need {
 		return &DiskFullError{Dir: w.dir, Free: free, Need: need - held, write: uint64(n)}
 	}
 	return nil

@@ -133,7 +133,7 @@ func TestLargeWritesLeaveTheReserve(t *testing.T) {
 			}
 			time.Sleep(2 * time.Second)
 		}
-		setFree(2 * stallMinFree)
+		setFree(stallMinFree + 6<<20)
 		for _, command := range []string{"RENAME {a}list {a}new", "RENAME {a}list new", "COPY {a}list new", "SET new " + strings.Repeat(value, 6)} {
 			if got := s.do("eu1", command); !strings.Contains(got, "for a write of 6.0 MiB") || strings.Contains(got, "UNCERTAIN") {
 				s.t.Errorf("%.30s answers %s", command, got)
