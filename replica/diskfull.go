@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 
+	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -147,6 +148,8 @@ func (g *group) admitCell(b *ApplyBatch, n int) error {
 		return nil
 	case here.IsCollection() && merged.DataBytes() < here.DataBytes(): // it removes more than it adds
 		return nil
+	case isSplit && merged.IsCollection() && len(merged.Missing) == 0 && g.pastsOutweigh(key, kc.Key.Slot, merged.DataBytes()-here.DataBytes()):
+		return nil
 	case b.owner != nil: // a hint is no step towards free space
 		return g.diskFull
 	case g.withoutExpiredValue(merged) != merged:
@@ -161,6 +164,18 @@ func (g *group) admitCell(b *ApplyBatch, n int) error {
 // of each removed field, even of one that it never had.
 func addsPasts(was, now *version.Cell) bool {
 	return now.IsHead() && len(now.Missing) > 0 && now.NumFields() > was.NumFields()
+}
+
+// pastsOutweigh reports whether a head's spilled records of that kind take more than n bytes. They go only when the missing
+// writes have arrived, so a repair that adds less frees space.
+func (g *group) pastsOutweigh(key cache.Key, slot uint16, n int) bool {
+	p, err := g.load(key, slot)
+	if err != nil || !p.cell.HasSpilledPasts() {
+		return false
+	}
+	head, _ := p.cell.AsHead()
+	head, err = g.loaderFor(p, head).HeadWithPasts(version.Span{})
+	return err == nil && len(head.Bytes()) > n
 }
 
 // admitRewrite returns the reason to refuse new rows for all fields of a large collection, or nil. They are written to
@@ -188,7 +203,7 @@ func (g *group) withoutExpiredValue(c *version.Cell) *version.Cell {
 // add as much as it has removed.
 func (t *pull) admitStep(g *group, head, next version.Head) error {
 	switch {
-	case g.diskFull == nil || next.DataBytes() <= max(head.DataBytes(), t.bytesBefore):
+	case g.diskFull == nil || next.DataBytes() <= max(head.DataBytes(), t.mayGrowTo):
 		return nil
 	case t.theirs.End() > g.now:
 		return g.diskFull

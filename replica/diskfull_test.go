@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -137,5 +138,50 @@ func TestWholeCellMergesInPlace(t *testing.T) {
 	}
 	if v, _ := g.get(k).View(1); v.Len() != 1001 || g.get(k).Digest() != want.Digest() {
 		t.Errorf("the merge has %d fields, or differs from that of the whole cells", v.Len())
+	}
+}
+
+// A replica that has missed a write records each field that is removed afterwards. On a full disk, those records can
+// leave in each way: with a stray that is returned, and by a repair that adds less than they take.
+func TestPastsLeaveFullDisk(t *testing.T) {
+	k := keyOf(1)
+	for name, leave := range map[string]func(g, from *rig) error{
+		"merge": func(g, from *rig) error { return g.apply(wire.KeyedCell{Key: k, Cell: from.get(k)}) },
+		"pull": func(g, from *rig) error {
+			return g.PullCollection(context.Background(), k, pagesOf(from, k, 1<<20, func() {}))
+		},
+		"drop": func(g, _ *rig) error {
+			done := make(chan error, 1)
+			g.Drop(&DropBatch{Cells: []wire.KeyedCell{{Key: k, Cell: g.get(k)}}, Done: func(err error) { done <- err }})
+			return <-done
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			fs := &faultyFS{FS: vfs.NewMem()}
+			fs.free.Store(1 << 30)
+			g, from := startRig(t, storage.Options{FS: fs, MinFreeBytes: 100 << 20}, Options{}), startRig(t, storage.Options{}, Options{})
+			defer g.close()
+			defer from.close()
+			removal := editOf(k, "", manyNames(500)...)
+			for i := range changeOf(removal).Edit.Changes {
+				changeOf(removal).Edit.Changes[i].Value = nil
+			}
+			for i, u := range []Update{editOf(k, "v", manyNames(1000)...), editOf(k, "v", "missed"), removal} {
+				ops, err := from.update(u)
+				if err == nil && i != 1 {
+					err = g.apply(wire.KeyedCell{Key: k, Cell: ops[0].Delta.Cell()})
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			fs.free.Store(60 << 20) // too little to return the records to the head
+			time.Sleep(3 * unspillAfter)
+			before, _ := g.GetShallow(k)
+			err := leave(g, from)
+			if after, _ := g.GetShallow(k); err != nil || !before.HasSpilledPasts() || after.HasSpilledPasts() {
+				t.Errorf("%s: %v; spilled before: %t, after: %t", name, err, before.HasSpilledPasts(), after.HasSpilledPasts())
+			}
+		})
 	}
 }

@@ -38,9 +38,9 @@ type pull struct {
 	done chan error
 
 	// The slot's lane writes these:
-	step        int  // how many fields a run merges
-	ended       bool // nothing is left to merge
-	bytesBefore int  // of the local collection's data
+	step      int  // how many fields a run merges
+	ended     bool // nothing is left to merge
+	mayGrowTo int  // bytes of data that the collection may have on a full disk
 }
 
 // PullCollection merges a peer's large collection into this replica's. fetchPage requests the
@@ -217,6 +217,9 @@ func (t *pull) begin(g *group) error {
 		head, fields = p.cell.Split(g.r.rowSets.Next(p.stored))
 		err = g.writeCollection(t.row, t.key.Slot, nil, head.With(fields).Cell())
 	}
-	t.rowSet, t.bytesBefore = head.RowSet(), head.DataBytes()
+	t.rowSet, t.mayGrowTo = head.RowSet(), head.DataBytes()
+	if more := t.theirs.DataBytes() - t.mayGrowTo; g.diskFull != nil && more > 0 && g.pastsOutweigh(t.row, t.key.Slot, more) {
+		t.mayGrowTo += more
+	}
 	return err
 }

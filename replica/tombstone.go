@@ -46,6 +46,12 @@ func (b *DropBatch) run(g *group, n int) error {
 	p.owner = b.owner
 	g.r.pins.Touch(pin.KeyOf(kc.Key.DB, kc.Key.Key), g.uptime) // a copy may still be in flight to the owners
 	same := bytes.Equal(p.cell.Bytes(), kc.Cell.Bytes()) || p.cell.IsHead() && p.cell.Digest() == kc.Cell.Digest()
+	if head, _ := p.cell.AsHead(); !same && head.HasSpilledPasts() && !kc.Cell.IsHead() { // it has another digest than its whole cell
+		if head, err = g.loaderFor(p, head).HeadWithPasts(version.Span{}); err != nil {
+			return err
+		}
+		same = head.Digest() == kc.Cell.Digest()
+	}
 	if p.cell == nil || !same {
 		return nil
 	}

@@ -122,7 +122,7 @@ type fullRun struct {
 func TestWayOut(t *testing.T) {
 	seeds := []uint64{360, 161, 182, 213, 324, 35, 356, 37, 58}
 	if testenv.IsLong() {
-		seeds = append(seeds, 199, 280, 14, 15, 215, 1798689565, 1798796675, 91254, 91255, 50125, 50204)
+		seeds = append(seeds, 199, 280, 14, 15, 215, 1798689565, 1798796675, 91254, 91255, 50125, 50194, 50204, 60234)
 	}
 	for _, seed := range chosenSeeds(seeds) {
 		r := &fullRun{remedy: remedies[seed%uint64(len(remedies))], rng: rand.New(rand.NewPCG(seed, 0)), acked: map[string]int{}, mayStay: map[string]bool{}}
