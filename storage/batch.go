@@ -235,10 +235,8 @@ func (s *Store) admit(b *Batch) error {
 	if err := s.space.admit(b.purpose); err != nil {
 		return err
 	}
-	if b.purpose == Growth { // deletes may go further, and the rest of such a batch is admitted by its size already
-		if err := s.AdmitLarge(b.Size(), 2); err != nil {
-			return err
-		}
+	if err := s.space.admitLarge(b.purpose, b.Size(), 2); err != nil {
+		return err
 	}
 	if !s.refs.acquire() {
 		return ErrClosed

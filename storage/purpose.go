@@ -62,14 +62,19 @@ const largeShare = 16
 
 // AdmitLarge returns a [DiskFullError] if so many copies of a large write of n bytes would use up the reserve,
 // whether or not the disk is full now. A batch has two copies for a while: in the log, and in a table.
-func (s *Store) AdmitLarge(n, copies int) error {
-	w := &s.space
+func (s *Store) AdmitLarge(n, copies int) error { return s.space.admitLarge(Growth, n, copies) }
+
+func (w *space) admitLarge(p Purpose, n, copies int) error {
 	if uint64(n) < w.reserveBytes()/largeShare || w.minFree == 0 {
 		return nil
 	}
+	floor := w.floor(Drop)
+	if p >= Delete { // it has to leave only the space with which its log is retired
+		floor = w.reserveBytes() / reserveParts
+	}
 	held := w.reserve.held.Load()
 	free, known := w.available()
-	if need := w.floor(Drop) + uint64(n*copies); known && free+held < need {
+	if need := floor + uint64(n*copies); known && free+held < need {
 		return &DiskFullError{Dir: w.dir, Free: free, Need: need - held, write: uint64(n)}
 	}
 	return nil
