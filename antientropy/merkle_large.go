@@ -61,9 +61,6 @@ func (e *Exchange) mergeRecentWrites(ctx context.Context, from *remoteTree, k wi
 	read, end := e.beginRead(k)
 	defer end()
 	remote, err := from.readCell(ctx, wire.Query{Key: k, Digest: local.Digest(), Observed: local.Observed(), Exchange: true}, false)
-	if peer.CodeOf(err) == peer.CodeNotOwner { // releases up to 0.10.0 hand out a stray only in pages
-		return false, nil
-	}
 	if err != nil || remote.Cell == nil {
 		return remote.Status == wire.Same && err == nil, err
 	}

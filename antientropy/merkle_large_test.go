@@ -14,8 +14,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version/celltest"
 )
 
-// A large collection is pulled from a node that does not own it, even if that node refuses all reads of
-// values, as release 0.10.0 does, and even at the lowest rate.
+// A large collection is pulled from a node that does not own it, although that node refuses to read it
+// whole, and even at the lowest rate.
 func TestPullFromFormerOwner(t *testing.T) {
 	for name, ownGeneration := range map[string]bool{"page by page": false, "with concurrent generations": true} {
 		t.Run(name, func(t *testing.T) {
@@ -35,7 +35,7 @@ func TestPullFromFormerOwner(t *testing.T) {
 
 				net := &tap{Peers: owner.peers}
 				net.set(func(_ string, kind uint8, body []byte) error {
-					if kind == peer.KindRead && !wire.ParseRead(body).Stripped {
+					if asks, stripped, _ := wire.DecodeRead(body); kind == peer.KindRead && !stripped && (!asks[0].Exchange || asks[0].Observed == nil) {
 						return &peer.RemoteError{Code: peer.CodeNotOwner, Text: "not an owner"}
 					}
 					return nil

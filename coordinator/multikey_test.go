@@ -107,7 +107,7 @@ func TestMultiKeyCommandsExcludeEachOther(t *testing.T) {
 		{"one slot", "MSETNX {s}a CLIENT {s}b CLIENT"},
 		{"several slots", "RENAMENX CLIENT dst"},
 	} {
-		bubbleBoth(t, 5, func(r *rig) {
+		bubble(t, 5, Options{}, func(r *rig) {
 			do := r.client()
 			var mu sync.Mutex
 			var won []string
@@ -144,7 +144,7 @@ func TestMultiKeyCommandsExcludeEachOther(t *testing.T) {
 
 // Of several clients that move a member to different sets, one succeeds, and only its set has it.
 func TestMoveMemberOnce(t *testing.T) {
-	bubbleBoth(t, 5, func(r *rig) {
+	bubble(t, 5, Options{}, func(r *rig) {
 		do := r.client()
 		const members = 20
 		for i := range members {
@@ -181,7 +181,7 @@ func TestMoveMemberOnce(t *testing.T) {
 // A write to a key that is being renamed to another slot ends up in the old key or in the new
 // one.
 func TestRenameUnderWrites(t *testing.T) {
-	bubbleBoth(t, 5, func(r *rig) {
+	bubble(t, 5, Options{}, func(r *rig) {
 		do := r.client()
 		const renames = 20
 		var added, last atomic.Int64

@@ -66,17 +66,11 @@ func (r *rig) env(n *node, table *command.Table) *command.Env {
 	return &command.Env{
 		Databases: 16, Commands: table, Now: time.Now, Log: slog.New(slog.DiscardHandler), LocalCell: n.replica.GetWithHints,
 		MaxKey: 1 << 10, MaxValue: func() int { return 1 << 20 }, Owners: func() int { return 3 }, Take: n.Take, Side: n.Side,
-		Gate: rigGate{r}, RequestMemory: r.requestMemory, StepBytes: r.stepBytes,
+		RequestMemory: r.requestMemory, StepBytes: r.stepBytes,
 		ActorName: func(vclock.Actor) string { return "" },
 		Seen:      func(_ wire.Key, c *version.Cell) version.Context { return c.Context() },
 	}
 }
-
-// rigGate reports a mixed cluster as having nodes of the oldest peer version.
-type rigGate struct{ r *rig }
-
-func (g rigGate) Upgraded(peer.Version) bool { return !g.r.mixed }
-func (rigGate) Require(peer.Version)         {}
 
 // However large a transaction's part on a slot is, it reaches each owner in one frame, and is stored
 // at once everywhere: nobody sees half of it. Over --whole-limit it is forwarded in one frame too.
@@ -154,7 +148,7 @@ func TestTransactionWithoutQuorum(t *testing.T) {
 
 // A transaction whose watched key has changed changes nothing, on no slot.
 func TestTransactionOnChangedKey(t *testing.T) {
-	bubbleBoth(t, 5, func(r *rig) {
+	bubble(t, 5, Options{}, func(r *rig) {
 		run := r.transactions()
 		out, _ := r.outsider("{t}")
 		for _, n := range []*node{out, r.nodes[r.list("{t}").Owners[0]]} {

@@ -51,7 +51,7 @@ func renamePaused(t *testing.T, r *rig, n *node, src, dst string, between func()
 
 // Clients that move the same members to the same set lose none.
 func TestMoveTogether(t *testing.T) {
-	bubbleBoth(t, 5, func(r *rig) {
+	bubble(t, 5, Options{}, func(r *rig) {
 		do := r.client()
 		const members = 50
 		for i := range members {
@@ -72,7 +72,7 @@ func TestMoveTogether(t *testing.T) {
 
 // A member that is moved to a set which has it, again and again, leaves no siblings there.
 func TestMoveToWhereItIs(t *testing.T) {
-	bubbleBoth(t, 3, func(r *rig) {
+	bubble(t, 3, Options{}, func(r *rig) {
 		do, n := r.client(), r.nodes["n1"]
 		do(n, "SADD done m")
 		for range 20 {
@@ -89,7 +89,7 @@ func TestMoveToWhereItIs(t *testing.T) {
 
 // A hash that is written to and given an expiry while it is renamed keeps both.
 func TestRenameWhileExpiryIsSet(t *testing.T) {
-	bubbleBoth(t, 3, func(r *rig) {
+	bubble(t, 3, Options{}, func(r *rig) {
 		do, n := r.client(), r.nodes["n1"]
 		do(n, "HSET h f x")
 		renamePaused(t, r, n, "h", "other", func() {
@@ -110,7 +110,7 @@ func TestRenameWhileExpiryIsSet(t *testing.T) {
 
 // A hash that expires while it is renamed does not come back.
 func TestRenameOfWhatExpires(t *testing.T) {
-	bubbleBoth(t, 3, func(r *rig) {
+	bubble(t, 3, Options{}, func(r *rig) {
 		do, n := r.client(), r.nodes["n1"]
 		do(n, "HSET h f x")
 		do(n, "EXPIRE h 1")
@@ -129,7 +129,7 @@ func TestRenameOfWhatExpires(t *testing.T) {
 
 // What a RENAME has read is only at an owner that then fails, and at a stand-in: it moves all the same.
 func TestRenameAndFail(t *testing.T) {
-	bubbleBoth(t, 6, func(r *rig) {
+	bubble(t, 6, Options{}, func(r *rig) {
 		do := r.client()
 		for round := range 12 {
 			name := fmt.Sprint("key", round)

@@ -45,7 +45,6 @@ type rig struct {
 
 	tracer *tracer // sees every call; nil: none does
 
-	mixed bool                     // commands are told that some member speaks only the oldest peer version
 	ahead map[string]time.Duration // how far each node's own clock is; nil: they share one
 
 	mu   sync.Mutex
@@ -108,12 +107,6 @@ func (n *node) setView(v route.View) {
 // bubble runs a test of a cluster in virtual time.
 func bubble(t *testing.T, n int, opts Options, test func(r *rig)) {
 	bubbleLimited(t, n, opts, 0, test)
-}
-
-// bubbleBoth is bubble, and once more with rig.mixed set.
-func bubbleBoth(t *testing.T, n int, test func(r *rig)) {
-	bubble(t, n, Options{}, test)
-	synctest.Test(t, func(t *testing.T) { withRig(t, n, Options{}, &rig{mixed: true}, test) })
 }
 
 // bubbleLimited is bubble with a bound of the hints for one owner.

@@ -10,7 +10,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/budget"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file is how a blocked client chooses the key to pop from, and waits for its turn there
@@ -46,13 +45,9 @@ func (w *Waiter) awaitTurn(called []int) {
 // pop pops from the first key that has an element for the client. It sets w.held if that is not
 // known yet.
 func (w *Waiter) pop(ctx context.Context, p *Pipeline, called []int) (reply command.Reply, err error) {
-	switch {
-	case !p.Env.Upgraded(peer.VersionTurns):
-		w.turn.Order = waitq.Skipping
-	case w.wait.Moves():
+	w.turn.Order = waitq.Popping
+	if w.wait.Moves() {
 		w.turn.Order = waitq.Moving
-	default:
-		w.turn.Order = waitq.Popping
 	}
 	if h := w.held; h != nil && w.queued { // it is pinned
 		if reply, err = w.popFirst(ctx, p, []int{h.place}, false); err != nil || w.held != nil || !reply.IsNothing() {
@@ -65,8 +60,8 @@ func (w *Waiter) pop(ctx context.Context, p *Pipeline, called []int) (reply comm
 	switch {
 	case !w.queued && len(called) == 1:
 		return w.popOnly(ctx, p, called)
-	case !w.queued, w.turn.Order == waitq.Skipping:
-		return w.popFirst(ctx, p, called, !w.queued)
+	case !w.queued:
+		return w.popFirst(ctx, p, called, true)
 	}
 	// What has woken the client may have filled an earlier key too, whose wakeup is on its way.
 	last := called[len(called)-1]

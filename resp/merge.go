@@ -184,21 +184,6 @@ func (b *batch) runInPieces(r *dispatch.Command, args [][]byte) any {
 	return dispatch.NoReply{}
 }
 
-// trimInPieces runs an XTRIM in steps beside members that do not speak [peer.VersionSteps].
-func (b *batch) trimInPieces(args [][]byte) any {
-	some, trimmed := append([][]byte{[]byte(command.TrimSome)}, args[1:]...), int64(0)
-	for {
-		replies, err := b.Ask(some)
-		if err != nil {
-			return err
-		}
-		n := replies[0].Int()
-		if trimmed += n; n < command.MaxStep {
-			return trimmed
-		}
-	}
-}
-
 // replyOf returns a command's reply as a value, from its calls in a transaction.
 func (b *batch) replyOf(cmd *command.Command, calls []command.Call) (command.Reply, error) {
 	if cmd.Merge == command.MergeNone {

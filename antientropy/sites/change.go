@@ -8,7 +8,6 @@ import (
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Change is a change of sites that an operator requests.
@@ -54,14 +53,13 @@ func (s *Sites) Change(c Change) (string, error) {
 	if v.Ring == nil {
 		return "", s.opts.Mesh.LoadingError()
 	}
-	p, err := s.plan(v, c)
+	p, err := s.plan(v.Ring, c)
 	if err == nil && leavesOneSite(v.Ring, c) {
 		p.text += " Without a second site, clients under DQUORUM SITES 2 get UNCERTAIN for writes, and cannot pop: switch them to SITES 1."
 	}
 	if err != nil || c.DryRun {
 		return p.text, err
 	}
-	s.opts.Gate.Require(peer.VersionSites)
 	for _, e := range p.events {
 		if e.Of = cmp.Or(e.Of, new(ring.SiteEvent)); err == nil {
 			err = s.add(e)
@@ -75,13 +73,9 @@ func leavesOneSite(r *ring.Ring, c Change) bool {
 	return len(r.Sites()) == 2 && !r.OtherSites()[0].IsNew() && (c.Kind == ring.RemoveSite || c.Kind == ring.Suspend || c.Force)
 }
 
-func (s *Sites) plan(v *gossip.View, c Change) (plan, error) {
-	r, site := v.Ring, v.Ring.OfSite(c.Site)
-	switch older := s.opts.Gate.OlderMembers(peer.VersionSites); {
-	case len(older) > 0:
-		return refuse("sites need this release on all nodes: upgrade %s first", strings.Join(older, ", "))
-	case !r.HasOtherSites() && !v.Speaks(uint8(peer.VersionSites)): // a fork or a new node never hears from a lost site
-		return refuse("this node has never heard from some members, which may run an older release: start them first")
+func (s *Sites) plan(r *ring.Ring, c Change) (plan, error) {
+	site := r.OfSite(c.Site)
+	switch {
 	case c.Kind == ring.AddSite:
 		return s.planAdd(r, c)
 	case c.Kind == ring.SetHome && c.Site == "":

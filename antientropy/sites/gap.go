@@ -131,9 +131,6 @@ func (s *survey) gap(from, to *ring.Ring, reports map[string]Report) (widest Gap
 	}
 	for _, name := range from.Names() {
 		b := s.backlogs[name][to.Site()]
-		if b.Hints > 0 { // release 0.10.0 reports no gap
-			b.Gap = KnownGap
-		}
 		widest, open = max(widest, b.Gap), open || b.Resyncing || b.Gap != NoGap && b.GapClosedFor <= repairLag
 	}
 	return widest, open

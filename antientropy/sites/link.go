@@ -62,7 +62,6 @@ type message struct {
 	receipts []*receipt
 
 	dependencies []wire.KeyedCell // of the shipments that clients wait for
-	checked      bool             // its receiver was asked to check them
 }
 
 // receipt gives a client that waits the first answer of a site that lacks nothing, or else that of any site that
@@ -235,10 +234,10 @@ func (l *link) lag(site string) (lag time.Duration) {
 
 // send sends a message, and calls done once its cells are stored at the other site's W, or may not be.
 func (m *message) send(peers *mesh.Peers, class peer.Class, until time.Time, done func(peer.Reply)) {
-	switch m.checked = len(m.dependencies) > 0 && peers.Speaks(m.to, peer.VersionDependencies); {
+	switch {
 	case m.to == "":
 		done(peer.Reply{Err: peer.ErrUnreachable})
-	case m.checked:
+	case len(m.dependencies) > 0:
 		peers.Call(m.to, class, peer.KindShipChecked, wire.AppendShipChecked(nil, m.cells, m.dependencies), until, done)
 	default:
 		peers.Call(m.to, class, peer.KindShip, wire.AppendApply(nil, m.cells), until, done)
@@ -248,13 +247,13 @@ func (m *message) send(peers *mesh.Peers, class peer.Class, until time.Time, don
 // receiptFrom reads a site's reply to the message.
 func (m *message) receiptFrom(site *ring.Ring, reply peer.Reply) quorum.Receipt {
 	var lacks []wire.Query
-	if m.checked && reply.Err == nil {
+	if len(m.dependencies) > 0 && reply.Err == nil {
 		lacks, _, reply.Err = wire.DecodeRead(bytes.Clone(reply.Body))
 	}
 	if reply.Err != nil {
 		return quorum.Receipt{}
 	}
-	return quorum.Receipt{Site: site, Lacks: lacks, Unchecked: len(m.dependencies) > 0 && !m.checked}
+	return quorum.Receipt{Site: site, Lacks: lacks}
 }
 
 // packer puts shipments for one site into messages.

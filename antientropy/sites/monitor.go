@@ -215,7 +215,6 @@ func (s *Sites) runMonitor(ctx context.Context) error {
 	for silence := newSilence(); ; {
 		r := s.ring()
 		if s.opts.Replica.SetSites(len(r.Sites())); r.HasOtherSites() {
-			s.opts.Gate.Require(peer.VersionSites)
 			survey := s.monitor.runSurvey(r)
 			if now := slices.Sorted(maps.Keys(survey.backlogs)); !slices.Equal(now, up) {
 				up = now

@@ -22,7 +22,7 @@ const (
 	relayBytes = 256 << 10
 	// maxRelayQueue bounds the bytes of the messages that wait in one queue. Further ones are refused.
 	maxRelayQueue = 64 << 20
-	// slowDown acknowledges hints that slow the writes of this node's clients. Older nodes ignore it.
+	// slowDown acknowledges hints that slow the writes of this node's clients.
 	slowDown = "slow"
 )
 

@@ -52,9 +52,6 @@ type Command struct {
 	ComposesOneWrite bool
 	// StepHandler runs a part of a range removal that is too large for one write. It is optional.
 	StepHandler StepHandler
-	// InPieces reports whether the command may remove any number of entries with these arguments. Until
-	// all members speak [peer.VersionSteps], it then runs as a series of [TrimSome]. It is optional.
-	InPieces func(args [][]byte) bool
 	// ChunkHandler streams the reply from a snapshot if too much would have to be loaded for
 	// Handler. It is optional.
 	ChunkHandler func(f Snapshot, c *Call) (Sequence, error)

@@ -6,7 +6,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -58,7 +57,7 @@ func evict(tx *Tx, c *Call) Reply {
 	change := replica.Change{Kind: replica.Delete, Time: tx.cell.Context().Past.Latest() + 1}
 	if kind := tx.cell.Kind(); live && kind != version.String && c.ReadsStrictly {
 		change.Kind, change.Edit = replica.Edit, &version.Edit{Kind: kind, Expires: true, Expiry: version.LongAgo} // it causes no expired event
-	} else if kind == version.String && tx.cell.End() != version.Forever && c.Env.MayStore(peer.VersionRenewals) {
+	} else if kind == version.String && tx.cell.End() != version.Forever {
 		if delta, ok := tx.cell.FreeValues(); ok { // a tombstone would win against a concurrent PERSIST
 			change = replica.Change{Kind: replica.Merge, Cell: delta}
 		}

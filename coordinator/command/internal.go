@@ -9,7 +9,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/hlc"
@@ -39,10 +38,10 @@ const (
 	LastID      = "dynaring.lastid"
 	LongestIdle = "dynaring.longestidle"
 
-	// Steps of a range removal or a DEL (step.go), and of an XTRIM beside older members.
+	// Steps of a range removal or a DEL (step.go).
 	Step     = "dynaring.step"
 	Drain    = "dynaring.drain"
-	TrimSome = "dynaring.trimsome"
+	TrimSome = "dynaring.trimsome" // only 0.12.0 sends it, until it has heard that all members are upgraded
 
 	// The step of package activeexpiry.
 	RemoveExpired = "dynaring.hexpired"
@@ -277,13 +276,13 @@ func hasFieldsToRemove(c *version.Cell, now int64) bool {
 	return c.HasPassedFieldExpiry(now) && c.Kind() == version.Hash && c.KeyEnd() > now
 }
 
-func removeExpired(tx *Tx, c *Call) Reply {
+func removeExpired(tx *Tx, _ *Call) Reply {
 	cell := tx.cell
 	if !hasFieldsToRemove(cell, tx.Now) {
 		return Int(0)
 	}
 	local, _ := tx.access.(*replica.CellTx)
-	mayMissRenewals := local != nil && !local.ExpiryIsFinal() && c.Env.Upgraded(peer.VersionRenewals)
+	mayMissRenewals := local != nil && !local.ExpiryIsFinal()
 	if cell.End() <= tx.Now && !mayMissRenewals && len(cell.Versions) == 1 && !cell.HasExpiredFields() {
 		// One tombstone replaces all fields, however many. It is backdated as in deleteSeen, and a
 		// concurrent write to a field survives it.

@@ -56,7 +56,7 @@ func (a *Blocking) ProbeKey(i int) Request {
 }
 
 // ProbeCommitted is ProbeKey for a client that a transaction may have woken. It waits for the slot's
-// lock, and so sees all of that transaction's writes. It needs [peer.VersionTurns].
+// lock, and so sees all of that transaction's writes.
 func (a *Blocking) ProbeCommitted(i int) Request {
 	return Request{a.NonBlocking.DB, [][]byte{[]byte(probeCommitted), a.keys[i]}}
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/replica/budget"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -35,7 +34,7 @@ func (env *Env) BytesPerStep() int {
 
 // mayGoInSteps reports whether the client's node runs the call in steps if it is deferred.
 func (c *Call) mayGoInSteps() bool {
-	return c.StepHandler != nil && c.MayDefer && c.SlotTxn == nil && c.Env.Upgraded(peer.VersionSteps)
+	return c.StepHandler != nil && c.MayDefer && c.SlotTxn == nil
 }
 
 // StepRequest returns the request for the next step of a command on the call's key.

@@ -72,7 +72,7 @@ type encoded struct {
 // cells. If the owner may have to read its store, it also gets their Merkle leaves, which can save that.
 func (d *readDriver) encodeRequest(l *readLeg) {
 	g := &d.groups[l.group]
-	withLeaves := l.owner && !l.proxied && d.q.replica.MissesCache() && d.q.peers.Speaks(l.Node, peer.VersionLeaves)
+	withLeaves := l.owner && !l.proxied && d.q.replica.MissesCache()
 	whole := encoded{group: -1}
 	if len(l.asked) == len(g.items) {
 		whole = encoded{l.group, l.owner, withLeaves}

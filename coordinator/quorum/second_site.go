@@ -40,8 +40,6 @@ type Receipt struct {
 	Site *ring.Ring // whose W nodes have stored the cells; nil: there is none
 	// Lacks fetches what that site lacks of the dependencies, also of those of other shipments.
 	Lacks []wire.Query
-	// Unchecked: its node is too old to check dependencies.
-	Unchecked bool
 }
 
 // siteWait is a shipment that a client waits for.
@@ -101,9 +99,6 @@ func (q *Quorums) awaitSite(ctx context.Context, w *siteWait, until time.Time) (
 		r := q.awaitReceipt(ctx, w)
 		if r.Site == nil {
 			return repairs > 0, lacking
-		}
-		if r.Unchecked {
-			r.Lacks = q.CheckDependencies(ctx, r.Site, w.states())
 		}
 		lacks := w.keepLacking(r.Lacks)
 		if lacking = slices.Clone(w.dependencies); len(lacking) == 0 || repairs == maxSiteRepairs {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -80,7 +79,7 @@ func (t *Txn) noteCalls(calls []*command.Call) {
 			e.flags |= deletes
 		}
 		if c.Grows() && !e.has(grows) {
-			if e.flags |= grows; e.has(removes) && !t.IsMerged() && !t.perSlot && t.opts.Env.Upgraded(peer.VersionDrains) {
+			if e.flags |= grows; e.has(removes) && !t.IsMerged() && !t.perSlot {
 				e.flags |= drains
 			}
 		}

@@ -27,7 +27,7 @@ type Order uint8
 
 // The orders.
 const (
-	// Skipping skips the elements of all earlier clients, as nodes of peer protocol 4 do.
+	// Skipping skips the elements of all earlier clients. It is the order of the zero Turn.
 	Skipping Order = iota
 	// Popping may be held back, and is then pinned.
 	Popping

@@ -9,16 +9,14 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// A subscriber drops the expiries that another leader has announced. An older release is sent no times.
+// A subscriber drops the expiries that another leader has announced.
 func TestExpiriesOfRivalLeaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		net, stop := start("a", "b", "new", "old")
+		net, stop := start("a", "b", "subscriber")
 		defer stop()
-		for _, name := range []string{"new", "old"} {
-			n := net.nodes[name]
-			n.set(func() { n.wants.Events = 1 })
-			n.Subscribe(n.wants)
-		}
+		n := net.nodes["subscriber"]
+		n.set(func() { n.wants.Events = 1 })
+		n.Subscribe(n.wants)
 		now := time.Now().UnixMilli()
 		events := []struct {
 			from, name string
@@ -36,14 +34,11 @@ func TestExpiriesOfRivalLeaders(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 			all = append(all, e.name)
 		}
-		distinct := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return name == "duplicate" })
-		for name, want := range map[string][]string{"new": distinct, "old": all} {
-			n := net.nodes[name]
-			n.set(func() {
-				if !slices.Equal(n.heard, want) {
-					t.Errorf("%s has heard %q", name, n.heard)
-				}
-			})
-		}
+		distinct := slices.DeleteFunc(all, func(name string) bool { return name == "duplicate" })
+		n.set(func() {
+			if !slices.Equal(n.heard, distinct) {
+				t.Errorf("it has heard %q", n.heard)
+			}
+		})
 	})
 }

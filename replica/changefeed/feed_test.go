@@ -30,8 +30,6 @@ type node struct {
 
 func (n *node) Up(string) bool { return true }
 
-func (n *node) Speaks(name string, _ peer.Version) bool { return name != "old" }
-
 func (n *node) Call(to string, _ peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
 	n.net.mu.Lock()
 	lost, other := n.net.lost[to] || n.net.lost[n.name], n.net.nodes[to]

@@ -61,13 +61,8 @@ func (f *Feed) Report(n *wire.ChangeBatch) (announced <-chan struct{}) {
 	return w.done
 }
 
-// send sends n to another node. It may change n's events.
+// send sends n to another node.
 func (f *Feed) send(to string, n *wire.ChangeBatch, within time.Duration, done func(peer.Reply)) {
-	for i := range n.Events {
-		if e := &n.Events[i]; e.At != 0 && !f.opts.Peers.Speaks(to, peer.VersionExpiryTimes) {
-			e.At = 0
-		}
-	}
 	f.opts.Peers.Call(to, peer.Foreground, peer.KindReport, wire.AppendReport(nil, n), time.Now().Add(within), done)
 }
 

@@ -11,7 +11,7 @@ import (
 // Base is the cell that a write has found on its coordinator, and the hash of the key's Merkle leaf
 // before the write. A replica with the same leaf has the same cell, and need not read it.
 //
-// A KindApply request to a node of [peer.VersionLeaves] may end with a base for each of its cells:
+// A KindApply request may end with a base for each of its cells:
 //
 //	base  form 1 (0: none, 1: whole, 2: an outline), and unless it is none: leaf 8, bytes cell
 type Base struct {

@@ -61,7 +61,7 @@ type Event struct {
 	Class Events
 	Name  string
 	Key   Key
-	At    int64 // of "expired": the key's expiry in Unix ms, from peer.VersionExpiryTimes on; else 0
+	At    int64 // of "expired": the key's expiry in Unix ms; else 0
 }
 
 // Events is a bit set of event classes and channels, as in notify-keyspace-events.

@@ -32,7 +32,6 @@ type Query struct {
 	Key    Key
 	Digest uint64 // of the requester's copy; 0: it has none
 	// Leaf is the hash of the key's Merkle leaf on the requester, with that copy in it; 0: not known.
-	// Only a node of [peer.VersionLeaves] may be sent one.
 	Leaf uint64
 	// Observed is the dots that the requester's copy of a collection has observed. A replica
 	// that has nothing beyond them answers Same.

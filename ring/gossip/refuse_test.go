@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynaring/dynaring/ring"
@@ -121,6 +122,8 @@ func TestRequiredVersion(t *testing.T) {
 		}
 		var needs atomic.Bool
 		o := speaking(1, 2, 3)
+		risen := make(chan struct{}, 1)
+		o.RequiredVersionRaised = risen
 		o.RequiredVersion = func() uint8 {
 			if needs.Load() {
 				return 3
@@ -133,6 +136,11 @@ func TestRequiredVersion(t *testing.T) {
 		}
 		within(t, 5*time.Second, "they agree", func() bool { return agree(n1, n2, old) })
 		needs.Store(true)
+		risen <- struct{}{}
+		synctest.Wait()
+		if n1.View().Members["n1"].Oldest != 3 {
+			t.Error("older nodes are not barred at once")
+		}
 		raised := func() bool { return old.View().Members["n1"].Oldest == 3 && old.View().Members["n2"].Oldest == 3 }
 		within(t, 5*time.Second, "everybody knows", raised)
 

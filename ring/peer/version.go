@@ -18,11 +18,11 @@ import (
 // with [Peers.Speaks] before a request, and with [Request.Speaks] before a reply.
 type Version uint8
 
-// The versions that this program speaks: its own and those of the releases since 0.9.0, which allows a
+// The versions that this program speaks: its own and that of the previous release, which allows a
 // rolling upgrade. A node without a version in this range is refused in the handshake.
 const (
-	Newest Version = 7
-	Oldest Version = 4
+	Newest Version = 8
+	Oldest Version = 7
 )
 
 // Range is the versions that a node speaks, both ends included.

@@ -43,26 +43,10 @@ func (g *Gate) CheckCompatible(m gossip.Meta) error {
 }
 
 // Upgraded reports whether all members speak a version. The release of a member that has been down since
-// this node joined is unknown here. Up to version 5 such a member does not count, because users choose
-// those features: if it is older, it receives the data that it cannot hold once it is upgraded. Later
-// versions change what everyday commands store, so it counts as older until the cluster requires them.
+// this node joined is unknown here, so that member counts as older until the cluster requires the version.
 func (g *Gate) Upgraded(version peer.Version) bool {
-	if version < peer.VersionRenewals {
-		return len(g.OlderMembers(version)) == 0
-	}
 	v := g.mesh.View()
 	return VersionsOf(v.Members[g.mesh.Self]).Oldest >= version || v.Ring != nil && v.Speaks(uint8(version))
-}
-
-// OlderMembers returns the names of the members that are known not to speak a version.
-func (g *Gate) OlderMembers(version peer.Version) (names []string) {
-	v := g.mesh.View()
-	for _, m := range v.Ring.Everyone() {
-		if meta, heard := v.Members[m.Name]; heard && VersionsOf(meta).Newest < version {
-			names = append(names, m.Name)
-		}
-	}
-	return names
 }
 
 // Require bars nodes that do not speak a version from joining. They could not take over their
@@ -82,9 +66,7 @@ func (g *Gate) Raised() <-chan struct{} { return g.raised }
 func (g *Gate) RequiredVersion() uint8 { return uint8(g.required.Load()) }
 
 // formats maps each protocol version to the format of the data directory that its features need.
-var formats = map[peer.Version]int{
-	4: storage.FormatLongRows, 5: storage.FormatCoveredMarks, 6: storage.FormatOutlines, 7: storage.FormatCancelledLeaves,
-}
+var formats = map[peer.Version]int{7: storage.FormatCancelledLeaves}
 
 // RaiseToOldestFormat gives the data directory at least the format of [peer.Oldest]. That version's
 // features have no gates, so a node must do this before it serves, whatever it knows of the members.

@@ -26,6 +26,7 @@ var olderFormats = []struct {
 	{"format4", protocol4, hasFieldExpiry, "7.4"},
 	{"format5", protocol5, hasFieldExpiry, "7.4"},
 	{"format6", protocol6, hasRenewals, "7.4"},
+	{"format7", protocol7, hasRenewals, "7.4"},
 }
 
 // newestFormat is the format that this program writes.
@@ -289,37 +290,6 @@ func (s *server) hasFormat(format int) func() error {
 	}
 }
 
-// TestFormatFollowsTheOldestMember: a directory of format 3 gets the format of 0.9.0 at once, and keeps it
-// beside that release, which can open it again.
-func TestFormatFollowsTheOldestMember(t *testing.T) {
-	t.Parallel()
-	oldest, previous := binaryOf(t, protocol3), binaryOf(t, protocol4)
-	c := newCluster(t, 2)
-	n1, n2 := c.n(1), c.n(2)
-	n1.program, n2.program = oldest, oldest
-	c.found()
-	run := func(s *server, program string, format int) {
-		t.Helper()
-		s.terminate()
-		s.program = program
-		s.start()
-		if n1.program != binary || n2.program != oldest {
-			c.waitReady()
-		}
-		eventually(t, fmt.Sprint("n1 has format ", format), n1.hasFormat(format))
-	}
-	run(n1, previous, 3)
-	run(n1, binary, 4) // too early: it shares no version with n2
-	run(n1, previous, 4)
-	run(n2, previous, 4)
-	run(n1, binary, 4)
-	eventually(t, "a long member is taken", func() error { _, err := n1.try("SADD", "set", longMember); return err })
-	run(n1, previous, 4)
-	n1.want(1, "SISMEMBER", "set", longMember)
-	run(n1, binary, 4)
-	run(n2, binary, newestFormat)
-}
-
 // TestOfflineUpgrade: a stopped cluster of a release that shares no protocol version with this one starts
 // again with all its data.
 func TestOfflineUpgrade(t *testing.T) {
@@ -367,32 +337,5 @@ func TestEarlierReleasesRefuseTheFormat(t *testing.T) {
 			serve()
 			s.wantStored(hasFieldExpiry)
 		})
-	}
-}
-
-// TestAbsentMemberMayBeOlder: a node that has never met a member stores nothing that 0.9.0 cannot read.
-func TestAbsentMemberMayBeOlder(t *testing.T) {
-	t.Parallel()
-	previous, c := binaryOf(t, protocol4), newCluster(t, 4)
-	old, late := c.n(3), c.n(4)
-	old.program, c.nodes = previous, c.nodes[:3]
-	c.found()
-	old.terminate()
-	late.start()
-	eventually(t, "the new node has its slots", func() error {
-		members, err := late.members()
-		if m := members[late.name]; err != nil || m["slots"] == "0" || m["coming"] != "0" {
-			return fmt.Errorf("%v: %v", m, err)
-		}
-		return nil
-	})
-	for i := range 100 {
-		late.want(1, "INCR", fmt.Sprint(i))
-		late.want(1, "EXPIRE", fmt.Sprint(i), "9999")
-	}
-	old.start()
-	eventually(t, "the old node is back", func() error { return old.sees(4) })
-	for i := range 100 {
-		eventually(t, "the old node reads a key", func() error { _, err := old.try("GET", fmt.Sprint(i)); return err })
 	}
 }

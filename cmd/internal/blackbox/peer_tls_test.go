@@ -160,10 +160,7 @@ func TestPeerTLSTransition(t *testing.T) {
 // mismatch is explained.
 func TestPeerTLSTransitionWithPreviousRelease(t *testing.T) {
 	t.Parallel()
-	withEachOlderRelease(t, testPeerTLSTransitionWith)
-}
-
-func testPeerTLSTransitionWith(t *testing.T, older string) {
+	older := binaryOf(t, previousCommit(t))
 	dir := makeCertificates(t)
 	c := newConfiguredCluster(t)
 	n1, n2, old := c.n(1), c.n(2), c.n(3)

@@ -21,39 +21,30 @@ const previousFile = "cmd/internal/blackbox/testdata/previous"
 
 // The commits of earlier releases.
 const (
+	// protocol7 is release 0.12.0.
+	protocol7 = "5c079c748a12feb3c07449ba4c9729957e4eb322"
 	// protocol6 is release 0.11.0.
 	protocol6 = "33fa4a8b772e6501047fa4a4b0603178948ab8d7"
 	// protocol5 is release 0.10.0, the last without renewals.
 	protocol5 = "3ac5f87528b25ae15242ab35d152dd1fa261cb42"
 	// protocol4 is release 0.9.0, the last without sites.
 	protocol4 = "c320fe1d271e04d3c356fc5296a5ae817a83569c"
-	// protocol3 is the last release without users and backups. This program opens its data directories,
-	// but shares no protocol version with it.
+	// protocol3 is the last release without users and backups.
 	protocol3 = "cdbb27bd1204aa90894540d24f63981c2cf4f05a"
 	// beforeLists is the last release without lists, sorted sets and streams.
 	beforeLists = "b89b0c0ab42c0c5b576a86d8c29d1e8a36d1035c"
 )
 
-// withEachOlderRelease runs a test with the program of each release that this one works with.
-func withEachOlderRelease(t *testing.T, test func(t *testing.T, program string)) {
-	for name, commit := range map[string]string{"previous": previousCommit(t), "protocol5": protocol5, "protocol4": protocol4} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			test(t, binaryOf(t, commit))
-		})
-	}
-}
-
 // releaseBuilds has a func() (string, error) for each commit, so that tests share one build of it.
 var releaseBuilds sync.Map
 
 // binaryOf returns the path of the dynaring of an earlier commit. The test is skipped where there is
-// no history. CI has the time to compile two releases, the newest and the oldest that this one works
-// with, so a test that needs another is left to make test-long.
+// no history. CI has the time to compile only the previous release,
+// so a test that needs another is left to make test-long.
 func binaryOf(t *testing.T, commit string) string {
 	t.Helper()
 	testenv.Medium(t)
-	if commit != previousCommit(t) && commit != protocol4 {
+	if commit != previousCommit(t) {
 		testenv.Long(t)
 	}
 	build, _ := releaseBuilds.LoadOrStore(commit, sync.OnceValues(func() (string, error) { return buildRelease(commit) }))

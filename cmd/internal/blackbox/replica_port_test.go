@@ -59,33 +59,6 @@ func TestRoleDependsOnThePort(t *testing.T) {
 	})
 }
 
-// TestReplicasDuringAnUpgrade: the Sentinels of both releases list nodes that call themselves replicas.
-func TestReplicasDuringAnUpgrade(t *testing.T) {
-	t.Parallel()
-	previous := binaryOf(t, protocol4) // it has no replica ports
-	c := newSentinelCluster(t)
-	current := c.n(1).program
-	for _, s := range c.nodes {
-		s.program = previous
-	}
-	c.found()
-	for _, upgraded := range c.nodes {
-		upgraded.terminate()
-		upgraded.program = current
-		upgraded.start()
-		c.waitReady()
-		eventually(t, upgraded.name+" lists replicas", func() error { return upgraded.listsReplicas("") })
-		for _, s := range c.nodes {
-			eventually(t, s.name+" lists no master as a replica", func() error {
-				if err := s.listsReplicas(""); err != errNoReplicas || s.program == current {
-					return err
-				}
-				return nil // clients then ask the next Sentinel, or read from the master
-			})
-		}
-	}
-}
-
 // newSentinelCluster describes three nodes with Sentinel ports.
 func newSentinelCluster(t *testing.T) *cluster {
 	c := newCluster(t, 3)

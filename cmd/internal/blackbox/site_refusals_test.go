@@ -83,31 +83,3 @@ func TestSiteNamedByMistake(t *testing.T) {
 	west.start() // it does belong to that site
 	west.waitFor("OK", "SET", "k", "v")
 }
-
-// TestSitesNeedAnUpgrade: a site cannot be added beside a node of 0.9.0, which cannot join afterwards.
-func TestSitesNeedAnUpgrade(t *testing.T) {
-	t.Parallel()
-	previous, c := binaryOf(t, protocol4), newCluster(t, 2)
-	c.n(2).program = previous
-	c.found()
-	c.n(2).doWithRetry("SET", "k", "of the previous release")
-	c.n(1).wantChangeRefused("upgrade n2 first", "ADD", "west", "THIS", "east")
-
-	c.n(2).terminate()
-	c.n(1).wantChangeRefused("upgrade n2 first", "ADD", "west", "THIS", "east")
-	c.n(2).program = binary
-	c.n(2).start()
-	c.waitReady()
-	c.n(1).changeSites("ADD", "west", "THIS", "east", "NODES", 1)
-	west := joining(c.n(1), "west1", "--site", "west")
-	west.waitFor("of the previous release", "GET", "k")
-
-	for _, seed := range []*server{c.n(2), west} {
-		old := newServer(t, "old", freePorts(t, 1), "--join", seed.gossipAddr())
-		old.program = previous
-		old.start()
-		old.wantLogged("protocol version")
-		old.kill()
-	}
-	c.waitReady()
-}

@@ -335,14 +335,11 @@ func (u *upgrade) wantHints(away *server) {
 	})
 }
 
-// TestUpgrade: nodes of an older release are replaced by this one, one after
+// TestUpgrade: nodes of the previous release are replaced by this one, one after
 // the other and with their data, while clients write and read.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	withEachOlderRelease(t, testUpgrade)
-}
-
-func testUpgrade(t *testing.T, previous string) {
+	previous := binaryOf(t, previousCommit(t))
 	t.Run("from the first to the last", func(t *testing.T) {
 		t.Parallel()
 		u := startUpgrade(t, previous)
@@ -370,10 +367,7 @@ func testUpgrade(t *testing.T, previous string) {
 		for _, s := range u.nodes {
 			eventually(t, s.name+" has raised its format", s.hasFormat(newestFormat))
 		}
-		if u.began == 6 { // everyday commands require no newer version, so 0.11.0 can return with an empty directory
-			s := u.n(2)
-			u.restart(s, s.terminate, func() { u.wipe(s); s.program = previous })
-		}
+		u.rollBack(u.n(2), previous) // both releases have the same format
 	})
 	// The reverse order, in a cluster whose fallbacks keep hints. Midway the cluster stays
 	// mixed, and a node of each release loses its disk.

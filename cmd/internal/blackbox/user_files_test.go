@@ -9,8 +9,6 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
-
-	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // saveText writes a file that a node reads.
@@ -201,40 +199,4 @@ func TestUserLinesOfRedisConf(t *testing.T) {
 	if log := s.log(); strings.Contains(log, "s3cret") || !strings.Contains(log, "--rescue-password is set") {
 		t.Error("the log has the password, or no warning")
 	}
-}
-
-// TestACLFileAcrossReleases: the upgrade applies no file, a restart after it does, and a node can
-// still be rolled back.
-func TestACLFileAcrossReleases(t *testing.T) {
-	t.Parallel()
-	testenv.Long(t)
-	const first, second = "user ann on >1 +@all\n", "user ann on >2 +@all\n"
-	previous, c := binaryOf(t, protocol4), newCluster(t, 3, "--aclfile", "users.acl")
-	for _, s := range c.nodes {
-		s.program = previous
-		saveText(t, filepath.Join(s.dir, "users.acl"), first)
-	}
-	c.found()
-	c.n(1).awaitLogged("the cluster's users are seeded")
-	for i, text := range []string{second, first, first} {
-		c.n(i + 1).program = binary
-		c.n(i + 1).restartWithUsers(text)
-		c.waitReady()
-		c.n(1).awaitStatus(3, "the file of users at n1 is not applied")
-	}
-	c.n(1).awaitLogin("ann", "1", "OK")
-	c.n(2).awaitLogged("the cluster remembers the files")
-	c.n(2).restartWithUsers(second)
-	c.n(3).awaitLogin("ann", "2", "OK")
-	c.n(1).awaitStatus(0, "All is well")
-
-	c.n(3).terminate()
-	if err := os.RemoveAll(c.n(3).dataDir()); err != nil {
-		t.Fatal(err)
-	}
-	c.n(3).program = previous
-	c.n(3).start()
-	c.waitReady()
-	c.n(3).awaitLogin("ann", "2", "OK")
-	c.n(3).awaitLogin("ann", "1", "WRONGPASS")
 }

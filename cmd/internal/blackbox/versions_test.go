@@ -134,52 +134,13 @@ func versionsSeen(ops []op) string {
 	return b.String()
 }
 
-// Once a cluster holds data that an earlier release cannot store, a node of that release is
-// refused with the reason, and the cluster is unaffected. Until then it may join, which allows
-// a rollback.
-func TestOldNodeCannotJoin(t *testing.T) {
-	t.Parallel()
-	oldNodeCannotJoin(t, binaryOf(t, protocol4), "6", "INCR", "count")
-}
-
 // A node that speaks no protocol version in common with the cluster is told to upgrade one release at a time.
 func TestTooOldNodeIsRefused(t *testing.T) {
 	t.Parallel()
-	program, c := binaryOf(t, protocol3), newCluster(t, 3, "--n", "2")
+	program, c := binaryOf(t, protocol6), newCluster(t, 3, "--n", "2")
 	old := c.n(3)
 	old.program, c.nodes = program, c.nodes[:2]
 	c.found()
 	old.start()
 	wantEnd(t, old, 1, "upgrade n3 one release at a time")
-}
-
-// oldNodeCannotJoin checks that a command raises the protocol version that new members must
-// speak.
-func oldNodeCannotJoin(t *testing.T, program, version string, command ...any) {
-	c := newCluster(t, 3, "--n", "2")
-	old := c.n(3)
-	old.program, c.nodes = program, c.nodes[:2]
-	c.found()
-	old.start()
-	eventually(t, "it joins at first", func() error { return old.sees(3) })
-	c.n(1).change("leave", "n3")
-	old.wait()
-	c.wipe(old)
-	eventually(t, "both members say what a new one needs", func() error {
-		if _, err := c.n(2).try(command...); err != nil {
-			return err
-		}
-		members, err := c.n(1).members()
-		for _, name := range []string{"n1", "n2"} {
-			if oldest, _, _ := strings.Cut(members[name]["protocol"], "-"); err == nil && oldest != version {
-				err = fmt.Errorf("%s: from %s on", name, oldest)
-			}
-		}
-		return err
-	})
-	old.start()
-	wantEnd(t, old, 1, "start this node with the release that the cluster runs")
-	for _, s := range c.nodes {
-		s.do(command...)
-	}
 }

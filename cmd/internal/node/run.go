@@ -96,7 +96,6 @@ func (n *Node) runBackground(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.workers.Run(ctx) })
 	g.Go(func() error { return n.userFile.Run(ctx) })
-	g.Go(func() error { return n.users.DropHistoryForOlderMembers(ctx) })
 	g.Go(func() error { return n.gate.RaiseFormat(ctx, n.store, n.log) })
 	return g.Wait()
 }

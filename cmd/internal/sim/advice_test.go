@@ -283,18 +283,6 @@ func TestAdviceOnSuccessors(t *testing.T) {
 	})
 }
 
-// A node of 0.11.0 would ignore the event, and compute another ring.
-func TestCancelNeedsAllUpgraded(t *testing.T) {
-	withAdvice(t, 4, nil, func(s *siteRun) {
-		for _, fault := range []string{"stop eu2", "wipe eu2", "speak eu2 4 6", "start eu2"} {
-			succeed(t, s.Fault(fault))
-		}
-		s.awaitNoFindings("eu1")
-		s.want("eu1", "DCLUSTER LEAVE eu4", "OK")
-		s.wantRefusal("leave eu4 --cancel --yes", "only when all members run 0.12.0")
-	})
-}
-
 func TestPlanOfTooManyLeaves(t *testing.T) {
 	withAdvice(t, 4, nil, func(s *siteRun) {
 		s.wantRefusal("plan leave eu4 eu3", "without eu3 too there are 2 members")

@@ -66,8 +66,6 @@ type Options struct {
 	// Older, if not 0, makes every second node start as an earlier release, which speaks the
 	// peer protocol up to this version. Such a node is upgraded at its first restart.
 	Older peer.Version
-	// OlderAmong, if not 0, limits that to so many nodes, in the order of their first starts.
-	OlderAmong int
 	// Listed is how many nodes, n1 and so on, are listed in the --join of every node. They
 	// wait for an Init. 0: the first node founds the cluster.
 	Listed int
@@ -149,7 +147,7 @@ func (c *Cluster) add(name string) *Node {
 	if c.opts.Lying {
 		n.Disk.Lie()
 	}
-	if c.opts.Older != 0 && c.made%2 == 0 && (c.opts.OlderAmong == 0 || c.made < c.opts.OlderAmong) {
+	if c.opts.Older != 0 && c.made%2 == 0 {
 		n.speaks = peer.Range{Oldest: peer.Oldest, Newest: c.opts.Older}
 	}
 	if site := siteOf(name); site != "" {

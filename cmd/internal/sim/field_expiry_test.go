@@ -23,7 +23,7 @@ func TestFieldExpiryUnderFaults(t *testing.T) {
 	for _, seed := range seeds {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			r := Draw(seed)
-			r.Load.ExpiringFields, r.Older = 80, 0
+			r.Load.ExpiringFields = 80
 			randomRun(t, r)
 		})
 	}

@@ -88,7 +88,7 @@ func Draw(seed uint64) Run {
 	r.Chaos.Rollback = r.Chaos.Restore && rand.New(rand.NewPCG(seed, 3)).IntN(2) == 0
 	r.Load.R, r.Load.W, r.Load.N = r.R, r.W, r.N
 	if oneIn(3) {
-		r.Older = peer.Oldest + peer.Version(rand.New(rand.NewPCG(seed, 4)).IntN(int(peer.Newest-peer.Oldest)))
+		r.Older = peer.Oldest
 	}
 	r.Chaos.Change = rand.New(rand.NewPCG(seed, 1)).IntN(3) == 0 && r.Nodes >= r.N && !r.Chaos.Wipe && r.Rounds == 1
 	if r.Chaos.Change { // so that two nodes may leave
@@ -116,9 +116,6 @@ func DrawWithSites(seed uint64) Run {
 	oneIn := func(n int) bool { return rng.IntN(n) == 0 }
 	r := Draw(seed)
 	r.Load.Hub, r.Load.Transactional, r.Load.TwoSites, r.Calm = "", oneIn(4), rng.IntN(3), oneIn(3)
-	if r.Older != 0 {
-		r.Older = max(r.Older, peer.VersionSites)
-	}
 	r.Length, r.Pace, r.Load.MinThink, r.Load.MaxThink = 15*time.Second, dense, time.Millisecond, 60*time.Millisecond
 	if r.Rounds = min(r.Rounds, 2); r.Rounds == 1 && oneIn(3) { // keys are born, deleted and collected in a suspension
 		r.Length, r.Pace, r.Load.MinThink, r.Load.MaxThink, r.Load.Fresh = 3*time.Minute, grave, 20*time.Millisecond, 500*time.Millisecond, true
@@ -190,16 +187,10 @@ func (r *Run) size(rng *rand.Rand) {
 	}
 }
 
-// isFaultless reports whether the cluster has to behave as one that nothing happens to. Planned changes
-// are no faults, unless an earlier release takes part in them (exception: mixed cluster).
-func (r Run) isFaultless() bool {
-	return r.Calm && (r.Older == 0 || len(r.Chaos.Join) == 0 && !r.Chaos.Change)
-}
-
 // rules returns the guarantees that apply to this run.
 func (r Run) rules(settled ...time.Duration) Rules {
 	rules := Rules{
-		N: min(r.N, r.Nodes), Clocks: r.Chaos.Skews == 0, Latest: r.Chaos.Skews == 0 || r.Calm, Faultless: r.isFaultless(),
+		N: min(r.N, r.Nodes), Clocks: r.Chaos.Skews == 0, Latest: r.Chaos.Skews == 0 || r.Calm, Faultless: r.Calm,
 		Durable: r.Durability == "always" || r.Durability == "one" && !r.Chaos.Wipe || r.Calm,
 		From:    never, Settled: settled, Healed: never,
 	}

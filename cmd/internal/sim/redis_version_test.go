@@ -1,13 +1,16 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/sim/memdisk"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
 )
 
 // watchAnnounced asks the first four nodes for their version of Redis all the time, and fails the test if one
@@ -49,7 +52,7 @@ func TestAnnouncedVersionIsStable(t *testing.T) {
 		{"the last old node is wiped", "3", "7.0", "stop n1, stop n2, stop n3, start n1, start n2, wipe n3, start n3, start n4"},
 		{"no directory is kept", "3", "7.0", "stop n1, stop n2, stop n3, start n2, start n3, wipe n1, start n1, stop n2, wipe n2, start n2, stop n3, wipe n3, start n3"},
 		{"after crashes", "3", "7.0", "crash n1, crash n2, crash n3, start n3, start n2, start n1, crash n1, wipe n1, start n1"},
-		{"from 0.9.0", "4", "7.4", "stop n1, start n1, stop n2, wipe n2, start n2, start n4, stop n3, start n3"},
+		{"from 0.9.0", "4", "7.4", "stop n1, stop n2, stop n3, start n1, start n3, wipe n2, start n2, start n4"},
 	} {
 		t.Run(u.name, func(t *testing.T) {
 			inCluster(t, nil, func(c *Cluster, ask func(string, ...string) (any, error)) {
@@ -60,9 +63,6 @@ func TestAnnouncedVersionIsStable(t *testing.T) {
 					time.Sleep(3 * time.Second)
 				}
 				stop := watchAnnounced(t, c, u.version)
-				if _, err := ask("n1", "CONFIG", "SET", "announce-redis-version", "7.4"); err == nil || !strings.Contains(err.Error(), "upgrade the others first") {
-					t.Errorf("a switch beside older nodes: %v", err)
-				}
 				for step := range strings.SplitSeq(u.steps, ", ") {
 					if c.mustFault(t, step); strings.HasPrefix(step, "start") {
 						time.Sleep(4 * time.Second)
@@ -88,11 +88,12 @@ func TestAnnouncedVersionIsStable(t *testing.T) {
 // A node that comes from an older release does not take a cluster of Redis 7.4 back to 7.0.
 func TestOneOldNodeDoesNotLowerTheAnnouncedVersion(t *testing.T) {
 	inCluster(t, threeNodes, func(c *Cluster, _ func(string, ...string) (any, error)) {
-		c.mustFault(t, "stop n3", "wipe n3", "speak n3 4 4", "start n3") // at this version it inherits nothing
-		time.Sleep(5 * time.Second)
 		c.mustFault(t, "stop n3")
+		store, err := storage.Open(storage.Options{Dir: memdisk.DataDir, FS: c.Node("n3").Disk.FS()})
+		succeed(t, err)
+		succeed(t, errors.Join(store.PutMeta("inherited-redis-version", nil), store.Close())) // format 3 has none
 		setFormat3(t, c.Node("n3"))
-		c.mustFault(t, "speak n3 4 5", "start n3")
+		c.mustFault(t, "start n3")
 		time.Sleep(5 * time.Second)
 		defer watchAnnounced(t, c, "7.4")()
 		time.Sleep(2 * time.Second)

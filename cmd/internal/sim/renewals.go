@@ -167,8 +167,6 @@ func (r Run) checkLogins(ls *logins) (broken []string) {
 			continue // the change may not have left its site (exception: lost site)
 		case l.change == l.extension:
 			want = []string{l.value}
-		case r.Older != 0:
-			continue // a renewal rewrites the value (exception: mixed cluster)
 		}
 		if got := ls.send(ls.cluster.Names()[0], l, l.read); !slices.Contains(want, got) {
 			broken = append(broken, fmt.Sprintf("a change to a login is undone: %q of %v at %s, on %d bytes; now it is %.40s",

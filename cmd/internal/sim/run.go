@@ -29,7 +29,7 @@ type Result struct {
 func (r Run) Do(log *Log) (res Result, err error) {
 	c := NewCluster(Options{
 		Seed: r.Seed, SyncLow: r.SyncHigh / 10, SyncHigh: r.SyncHigh, Lying: r.Lying, Older: r.Older, Tables: r.SyncHigh == 0 && !r.Chaos.Disks,
-		WAN: r.Sites.Delay, SuspendAfter: r.Sites.SuspendAfter, Knobs: r.Knobs, OlderAmong: r.olderAmong(),
+		WAN: r.Sites.Delay, SuspendAfter: r.Sites.SuspendAfter, Knobs: r.Knobs,
 		Configure: func(_ string, cfg *config.Config) {
 			cfg.N, cfg.R, cfg.W, cfg.Durability, cfg.ClockMax = r.N, r.R, r.W, r.Durability, manyPairs
 			cfg.Placement = r.Placement
@@ -42,7 +42,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	}
 	h := NewHistory()
 	r.Load.Known = make(map[string]map[string][]version.Context)
-	res.Users = &UserHistory{clock: h, calm: r.Calm && r.Sites.Nodes == nil && r.Older == 0 && len(r.Chaos.Join) == 0 && !r.Chaos.Change}
+	res.Users = &UserHistory{clock: h, calm: r.Calm && r.Sites.Nodes == nil && len(r.Chaos.Join) == 0 && !r.Chaos.Change}
 	logins := newLogins(c, h)
 	var settled []time.Duration
 	for round := range r.Rounds {
@@ -131,7 +131,7 @@ func (r Run) writable(res Result, members []string) []string {
 
 // undisturbed checks the invariant of planned changes, in runs without faults. members are those in the end.
 func (r Run) undisturbed(res Result, members []string) []string {
-	if !r.isFaultless() {
+	if !r.Calm {
 		return nil
 	}
 	c := checker{Rules: r.rules()}
@@ -146,18 +146,6 @@ func (r Run) undisturbed(res Result, members []string) []string {
 // changesUsers reports whether users are changed in the run. A stale copy that is not recognized has forgotten
 // its votes (exception: outdated copy), and a lost site may take a majority with it (exception: lost majority).
 func (r Run) changesUsers() bool { return !r.Chaos.Rollback && r.Sites.Lost == "" }
-
-// olderAmong returns [Options.OlderAmong]. Older nodes join only where an older member is certain to remain
-// (exception: older joiner).
-func (r Run) olderAmong() int {
-	switch {
-	case r.Calm && !r.Chaos.Change:
-		return 0
-	case r.Sites.Late != "":
-		return len(r.staying())
-	}
-	return r.Nodes
-}
 
 // names returns the nodes that are there from the beginning, and those of a late site.
 func (r Run) names() []string { return r.Sites.names(r.Nodes) }

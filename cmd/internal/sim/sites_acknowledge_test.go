@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // dependentWrites build on writes that the other site has missed. Each step is commands with semicolons between
@@ -92,14 +91,10 @@ func (s *siteRun) whileSuspended(write func()) {
 // The first site is lost right after it has acknowledged writes under SITES 2. The second site alone then reads
 // their keys as the first one does, for all types and sizes (invariant: no lost writes).
 func TestSitesAcknowledgeDependencies(t *testing.T) {
-	for name, older := range map[string]peer.Version{"this release": 0, "beside nodes that cannot check": peer.VersionSites} {
-		t.Run(name, func(t *testing.T) {
-			inSiteWith(t, 3, Options{Seed: *simSeed, Older: older}, func(s *siteRun) {
-				s.addSite("us", 3)
-				s.wantDependenciesToSurvive()
-			})
-		})
-	}
+	inSiteWith(t, 3, Options{Seed: *simSeed}, func(s *siteRun) {
+		s.addSite("us", 3)
+		s.wantDependenciesToSurvive()
+	})
 }
 
 func (s *siteRun) wantDependenciesToSurvive() {

@@ -22,7 +22,7 @@ func TestRandomUsers(t *testing.T) {
 			r := Draw(seed)
 			r.Nodes, r.Length, r.Pace, r.Rounds, r.Pause, r.Linger = min(r.Nodes, 7), 15*time.Second, dense, min(r.Rounds, 2), 0, 0
 			r.Load.MinThink, r.Load.MaxThink, r.Load.Hub = time.Second, 2*time.Second, ""
-			r.Older, r.Chaos.Rollback = 0, false
+			r.Chaos.Rollback = false
 			r.Chaos.Disks = false // compacting a full disk that is slow and nearly idle stops virtual time
 			randomRun(t, r)
 		})

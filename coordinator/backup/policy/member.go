@@ -21,7 +21,6 @@ type Member struct {
 	Due         time.Time // see History.Due
 	Running     time.Time // when its backup in progress began; zero: it has none
 
-	// Release 0.9.0 lacks these.
 	ScheduleCalls bool   `json:",omitzero"` // its schedule calls for a backup, by its own clock
 	DumpProblem   string `json:",omitzero"` // why SAVE or BGSAVE has not renewed its dump file
 }

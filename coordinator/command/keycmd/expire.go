@@ -15,7 +15,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Let a key expire in some seconds", Cost: spec.Constant,
 		},
-		Class: command.RMW, NeedsBytes: command.BytesToRenew, Parse: parseExpire, Handler: expire,
+		Class: command.RMW, NeedsBytes: command.NoBytes, Parse: parseExpire, Handler: expire,
 	},
 	{
 		Spec: spec.Spec{
@@ -24,7 +24,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Let a key expire in some ms", Cost: spec.Constant,
 		},
-		Class: command.RMW, NeedsBytes: command.BytesToRenew, Parse: parseExpire, Handler: expire, Event: command.EventNamed("expire"),
+		Class: command.RMW, NeedsBytes: command.NoBytes, Parse: parseExpire, Handler: expire, Event: command.EventNamed("expire"),
 	},
 	{
 		Spec: spec.Spec{
@@ -33,7 +33,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Let a key expire at a Unix second", Cost: spec.Constant,
 		},
-		Class: command.RMW, NeedsBytes: command.BytesToRenew, Parse: parseExpire, Handler: expire, Event: command.EventNamed("expire"),
+		Class: command.RMW, NeedsBytes: command.NoBytes, Parse: parseExpire, Handler: expire, Event: command.EventNamed("expire"),
 	},
 	{
 		Spec: spec.Spec{
@@ -42,7 +42,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Let a key expire at a Unix ms", Cost: spec.Constant,
 		},
-		Class: command.RMW, NeedsBytes: command.BytesToRenew, Parse: parseExpire, Handler: expire, Event: command.EventNamed("expire"),
+		Class: command.RMW, NeedsBytes: command.NoBytes, Parse: parseExpire, Handler: expire, Event: command.EventNamed("expire"),
 	},
 	{
 		Spec: spec.Spec{
@@ -93,7 +93,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Cancel the expiry of a key", Cost: spec.Constant,
 		},
-		Class: command.RMW, NeedsBytes: command.BytesToRenew, Handler: persist,
+		Class: command.RMW, NeedsBytes: command.NoBytes, Handler: persist,
 	},
 }
 

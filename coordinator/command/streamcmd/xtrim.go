@@ -27,7 +27,7 @@ var trimCommands = []command.Command{
 			Differs:  "~ removes whole hundreds, or twenties for a MAXLEN below 100, as there are no nodes for stream-node-max-entries to size",
 		},
 		Class: command.RMW, Kind: version.Stream, Needs: xTrimProjection, Parse: parseXTrim, Handler: xTrim,
-		StepHandler: xTrimStep, InPieces: trimsAll,
+		StepHandler: xTrimStep,
 	},
 	{
 		Spec: spec.Spec{Name: command.TrimSome, Arity: -4}, Internal: true,
@@ -260,12 +260,6 @@ func parseXTrimArgs(args [][]byte) (t trimArgs, err error) {
 		t.step = command.MaxStep
 	}
 	return t, err
-}
-
-// trimsAll reports whether an XTRIM has no limit on the entries that it removes.
-func trimsAll(args [][]byte) bool {
-	t, err := parseXTrimArgs(args)
-	return err == nil && t.limit == 0
 }
 
 func parseXTrim(c *command.Call) error {

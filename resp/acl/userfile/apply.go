@@ -42,7 +42,7 @@ func (l *Loader) Run(ctx context.Context) error {
 				p.failure = err.Error()
 				l.warnOfFailure(err)
 			}
-			if err != nil || !p.recorded && l.table.Changed() { // the latter waits for the upgrade of all members
+			if err != nil || !p.recorded && l.table.Changed() { // the latter waits until the table is current
 				retry = time.After(retryEvery)
 			}
 		}
@@ -81,8 +81,8 @@ func (l *Loader) reconcile(ctx context.Context, p *progress) error {
 		}
 		l.log.Info("the cluster's users are seeded")
 	}
-	s, mayRecord := l.situation(), !p.recorded && l.table.KeepsHistory()
-	if s.record.isDue() && s.file.digest == s.record.Started || mayRecord && s.isUnrecorded() {
+	s := l.situation()
+	if s.record.isDue() && s.file.digest == s.record.Started || !p.recorded && s.isUnrecorded() {
 		if err := l.applyStart(ctx, s); err != nil {
 			return err
 		}
@@ -90,10 +90,7 @@ func (l *Loader) reconcile(ctx context.Context, p *progress) error {
 	if _, state := l.table.Users(); state != login.Current { // they may agree only with an outdated table
 		return l.saveRecord()
 	}
-	if mayRecord {
-		p.recorded = true
-		l.log.Info("the cluster remembers the files of users that it applies", "file", s.file.source.name())
-	}
+	p.recorded = true
 	l.followLatest(p)
 	s, problem := l.review()
 	if s.file.digest != s.record.Settled && s.agrees() {
@@ -190,12 +187,11 @@ func (l *Loader) warnOfDifferences(s situation, problem Problem, p *progress) {
 	}
 }
 
-// saveRecord stores the record, if it has changed. Until the directory has a format with records,
-// each start counts as the node's first.
+// saveRecord stores the record, if it has changed.
 func (l *Loader) saveRecord() error {
 	_, r := l.state()
 	row := encode(r)
-	if l.store.Format() < formatRecord || bytes.Equal(row, l.savedRecord) {
+	if bytes.Equal(row, l.savedRecord) {
 		return nil
 	}
 	err := l.store.PutMeta(recordKey, row)

@@ -13,11 +13,8 @@ import (
 	"github.com/dynaring/dynaring/storage/atomicfile"
 )
 
-// The node's record is a row of data directories from this format on.
-const (
-	recordKey    = "user-file"
-	formatRecord = 5
-)
+// recordKey names the row of the node's record.
+const recordKey = "user-file"
 
 // Table is the cluster's table of users, with the stored form of a history.
 type Table interface {
@@ -29,8 +26,6 @@ type Table interface {
 	Changes() <-chan struct{}
 	// Changed reports whether they have ever been changed, as far as this node knows.
 	Changed() bool
-	// KeepsHistory reports whether all members can store a history. Until then it is dropped.
-	KeepsHistory() bool
 	// SetInitial sets the users that are in force on this node until they are changed.
 	SetInitial(users *acl.Users, history []byte)
 	// Seed makes those the cluster's users, unless these have ever been changed.
@@ -42,7 +37,6 @@ type Table interface {
 
 // Store is the node's data directory.
 type Store interface {
-	Format() int
 	GetMeta(key string) ([]byte, error)
 	PutMeta(key string, value []byte) error
 }

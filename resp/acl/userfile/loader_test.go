@@ -52,7 +52,6 @@ type register struct {
 	faults
 	users   *acl.Users // nil: never changed
 	history []byte
-	mixed   bool // a member is of release 0.9.0
 }
 
 // table is one node's Table and Store.
@@ -60,16 +59,13 @@ type table struct {
 	*register
 	initial        *acl.Users
 	initialHistory []byte
-	format         int
 	row            []byte
 }
 
 func (t *table) Users() (*acl.Users, login.State)     { return cmp.Or(t.users, t.initial), login.Current }
 func (t *table) Changes() <-chan struct{}             { return nil }
 func (t *table) Changed() bool                        { return t.users != nil }
-func (t *table) KeepsHistory() bool                   { return !t.mixed }
 func (t *table) SetInitial(u *acl.Users, h []byte)    { t.initial, t.initialHistory = u, h }
-func (t *table) Format() int                          { return t.format }
 func (t *table) GetMeta(string) ([]byte, error)       { return t.row, nil }
 func (t *table) PutMeta(_ string, value []byte) error { return t.write(func() { t.row = value }) }
 
@@ -92,9 +88,6 @@ func (t *table) Seed(ctx context.Context) error {
 
 func (t *table) ChangeWithHistory(_ context.Context, change func(*acl.Users, []byte) (*acl.Users, []byte)) error {
 	users, history := change(t.History())
-	if t.mixed {
-		history = nil
-	}
 	return t.write(func() { t.users, t.history = users, history })
 }
 
@@ -115,7 +108,7 @@ func newRig(t *testing.T, text string) *rig {
 
 func newMember(t rapid.TB, cluster *register, file, text string) *rig {
 	r := &rig{TB: t, source: Source{File: file}, parser: acl.Parser{Commands: new(acl.Catalog)}}
-	r.table = table{register: cluster, initial: acl.Initial(), format: formatRecord}
+	r.table = table{register: cluster, initial: acl.Initial()}
 	r.write(text)
 	return r
 }

@@ -19,10 +19,10 @@ const (
 )
 
 // threeNodes returns a cluster that file1 has seeded.
-func threeNodes(t *testing.T, cluster *register, format int) (nodes []*rig) {
+func threeNodes(t *testing.T) (nodes []*rig) {
+	cluster := new(register)
 	for range 3 {
 		n := newMember(t, cluster, filepath.Join(t.TempDir(), "users.acl"), "")
-		n.format = format
 		n.restartWith(file1)
 		nodes = append(nodes, n)
 	}
@@ -39,7 +39,7 @@ func wantProblems(nodes []*rig, want ...Problem) {
 
 func TestRollingRestartAndRollback(t *testing.T) {
 	t.Parallel()
-	nodes := threeNodes(t, new(register), formatRecord)
+	nodes := threeNodes(t)
 	for _, n := range nodes {
 		n.restartWith(file2)
 		n.wantLogins("ann:2 default:123")
@@ -60,7 +60,7 @@ func TestRollingRestartAndRollback(t *testing.T) {
 
 func TestCommandsWin(t *testing.T) {
 	t.Parallel()
-	nodes := threeNodes(t, new(register), formatRecord)
+	nodes := threeNodes(t)
 	nodes[0].setUser("bob", "off")
 	nodes[1].row = nil
 	nodes[1].restartWith(file1)
@@ -82,7 +82,7 @@ func TestCommandsWin(t *testing.T) {
 
 func TestRollingRestartAfterLoad(t *testing.T) {
 	t.Parallel()
-	nodes := threeNodes(t, new(register), formatRecord)
+	nodes := threeNodes(t)
 	for _, n := range nodes {
 		n.write(file2)
 	}
@@ -95,7 +95,7 @@ func TestRollingRestartAfterLoad(t *testing.T) {
 
 func TestDifferentFilesAtOnce(t *testing.T) {
 	t.Parallel()
-	nodes := threeNodes(t, new(register), formatRecord)
+	nodes := threeNodes(t)
 	nodes[0].restartWith(file2)
 	nodes[1].restartWith(file3)
 	wantProblems(nodes, overridden, "", "")
@@ -105,16 +105,12 @@ func TestDifferentFilesAtOnce(t *testing.T) {
 
 func TestUpgradeAppliesNothing(t *testing.T) {
 	t.Parallel()
-	cluster := &register{mixed: true}
-	nodes := threeNodes(t, cluster, formatRecord-1)
-	nodes[0].restartWith(file2)
-	wantProblems(nodes, ageUnknown, "", "")
-	cluster.mixed = false
-	for _, n := range nodes {
-		if n.row != nil {
-			t.Fatal("a directory of the older format has a record")
-		}
-		n.format = formatRecord
+	nodes := threeNodes(t)
+	for _, n := range nodes { // a directory of format 4 has neither
+		n.row, n.history = nil, nil
+	}
+	for i, file := range []string{file2, file1, file1} {
+		nodes[i].restartWith(file)
 	}
 	wantProblems(nodes, ageUnknown, "", "")
 	nodes[0].restartWith(file2)
@@ -126,7 +122,7 @@ func TestUpgradeAppliesNothing(t *testing.T) {
 
 func TestSIGHUPAppliesNothing(t *testing.T) {
 	t.Parallel()
-	nodes := threeNodes(t, new(register), formatRecord)
+	nodes := threeNodes(t)
 	nodes[0].write(file2)
 	nodes[0].must(nodes[0].loader.Reload(nodes[0].source))
 	wantProblems(nodes, notStarted, "", "")
@@ -201,16 +197,14 @@ func (m *model) isInForce(file int) bool { return file == m.table() || file == m
 
 // remember notes a file that the cluster has applied, or has found to be in force.
 func (m *model) remember(file int) {
-	if !m.cluster.mixed {
-		m.applied[file], m.latest, m.left = true, file, file
-	}
+	m.applied[file], m.latest, m.left = true, file, file
 }
 
 // restart starts a node, which may crash at any write, and then starts again.
 func (m *model) restart(n *modelNode) {
 	before, changed := m.table(), n.file != n.started
 	n.changed[n.file] = n.changed[n.file] || changed && n.started != 0
-	may := n.changed[n.file] && !m.applied[n.file] && m.left == before && !m.cluster.mixed
+	may := n.changed[n.file] && !m.applied[n.file] && m.left == before
 	must := may && changed && n.calm && !n.held[n.file]
 	m.cluster.in, m.cluster.lands = rapid.IntRange(-4, 3).Draw(m.T, "crash at"), rapid.Bool().Draw(m.T, "lands")
 	n.open()
@@ -270,13 +264,10 @@ func TestModel(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
-		m := &model{T: t, cluster: &register{mixed: rapid.IntRange(0, 3).Draw(t, "mixed") == 0}, applied: map[int]bool{}}
+		m := &model{T: t, cluster: new(register), applied: map[int]bool{}}
 		for i := range 3 {
 			n := &modelNode{file: 1, started: 1, calm: true, changed: map[int]bool{}, held: map[int]bool{1: true}}
 			n.rig = newMember(t, m.cluster, filepath.Join(dir, fmt.Sprint(i)), "")
-			if m.cluster.mixed {
-				n.format--
-			}
 			n.restartWith(modelFile(1))
 			m.nodes = append(m.nodes, n)
 		}
@@ -291,7 +282,7 @@ func TestModel(t *testing.T) {
 			},
 			"wipe": func(*rapid.T) {
 				n := m.drawNode()
-				n.row, n.format, n.started, n.changed, n.held = nil, formatRecord, 0, map[int]bool{}, map[int]bool{}
+				n.row, n.started, n.changed, n.held = nil, 0, map[int]bool{}, map[int]bool{}
 				m.edit(n)
 				m.restart(n)
 			},
@@ -304,18 +295,6 @@ func TestModel(t *testing.T) {
 				n.must(n.loader.Load(context.Background()))
 				n.started = n.file
 				m.remember(n.file)
-			},
-			"upgrade": func(t *rapid.T) {
-				if !m.cluster.mixed {
-					t.Skip("it is over")
-				}
-				m.cluster.mixed = false
-				for _, n := range m.nodes {
-					n.format = formatRecord
-					if n.must(n.reconcile()); n.file == m.table() && m.latest == 0 {
-						m.remember(n.file)
-					}
-				}
 			},
 		})
 		for _, n := range m.nodes {
@@ -332,7 +311,7 @@ func TestModel(t *testing.T) {
 func TestSavedFileIsNoChange(t *testing.T) {
 	t.Parallel()
 	for crashAt := range 3 {
-		nodes := threeNodes(t, new(register), formatRecord)
+		nodes := threeNodes(t)
 		n := nodes[0]
 		n.setUser("cy", "on", ">1")
 		n.in = crashAt

@@ -15,7 +15,6 @@ import (
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/paxos/register"
 	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
@@ -27,7 +26,6 @@ type Options struct {
 
 	Store  *storage.Store
 	Mesh   *mesh.Mesh
-	Gate   *upgrade.Gate
 	Logger *slog.Logger
 }
 
@@ -115,12 +113,8 @@ func (t *Table) SetInitial(users *acl.Users, history []byte) {
 
 // initialValue returns what stands for an empty register.
 func (t *Table) initialValue() value {
-	keeps := t.KeepsHistory()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !keeps {
-		return value{users: t.initial.users}
-	}
 	return t.initial
 }
 

@@ -10,11 +10,8 @@ import (
 // The register's data has one of two forms. A table begins with a byte other than withHistory.
 //
 //	table                               as resp/acl encodes it
-//	withHistory  length history  table  since peer.VersionHistory and formatHistory
+//	withHistory  length history  table
 const withHistory = 0x80
-
-// formatHistory is the first format of data directories that may hold one.
-const formatHistory = 5
 
 // value is the register's data.
 type value struct {

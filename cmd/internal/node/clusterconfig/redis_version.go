@@ -3,11 +3,11 @@ package clusterconfig
 import (
 	"cmp"
 	"context"
-	"strings"
+	"slices"
 
-	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
@@ -29,7 +29,7 @@ const redis70, redis74 = "7.0", "7.4"
 // connect, but after an offline upgrade the stored list of members still names them.
 const firstWithRedis74 peer.Version = 4
 
-// inheritedKey names the row of the inherited version. Older releases ignore the row.
+// inheritedKey names the row of the inherited version.
 const inheritedKey = "inherited-redis-version"
 
 // AnnouncesRedis70 reports whether the cluster's setting is Redis 7.0. It does not block.
@@ -94,19 +94,27 @@ func (t *Table) inherit(version string) string {
 func (t *Table) InheritFromMembers() {
 	switch {
 	case t.inherit("") != "":
-	case !t.opt.Gate.Upgraded(firstWithRedis74):
+	case t.knowsMemberWithRedis70():
 		t.inherit(redis70)
 	case t.opt.Store.Format() == storage.FormatLongRows, t.Register.IsFounder():
 		t.inherit(redis74)
 	}
 }
 
+func (t *Table) knowsMemberWithRedis70() bool {
+	v := t.opt.Mesh.View()
+	return slices.ContainsFunc(v.Ring.Everyone(), func(m ring.Member) bool {
+		meta, heard := v.Members[m.Name]
+		return heard && peer.Version(meta.Newest) < firstWithRedis74
+	})
+}
+
 // ExchangeRedisVersion compares inherited versions with a peer that this node has just connected to.
 // It fails only if the connection does.
-func (t *Table) ExchangeRedisVersion(v peer.Version, ask mesh.AskFunc) error {
+func (t *Table) ExchangeRedisVersion(ask mesh.AskFunc) error {
 	t.InheritFromMembers()
 	mine := t.inherit("")
-	if v < peer.VersionInherited || mine == redis74 { // the peer asks, if it needs to know
+	if mine == redis74 { // the peer asks, if it needs to know
 		return nil
 	}
 	theirs, err := ask(peer.KindRedisVersion, []byte(mine))
@@ -142,13 +150,4 @@ func (t *Table) seedRedisVersion(ctx context.Context) error {
 	return t.changeRegister(ctx, func(cluster maxdata.Parameters) (maxdata.Parameters, error) {
 		return merge(seed(), cluster), nil // the quorum may have taught this node better
 	})
-}
-
-// checkRedisVersionSettable refuses a change of the version that some member would ignore.
-func (t *Table) checkRedisVersionSettable(changes maxdata.Parameters) error {
-	if older := t.opt.Gate.OlderMembers(peer.VersionInherited); len(older) > 0 && selectRedisVersion(changes) != nil {
-		return command.Fault("ERR " + admin.RedisVersionName + " is refused until all nodes of the cluster run this release: " +
-			"upgrade the others first (" + strings.Join(older, ", ") + ")")
-	}
-	return nil
 }

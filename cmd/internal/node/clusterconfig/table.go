@@ -20,7 +20,6 @@ import (
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/paxos/register"
 	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
@@ -43,7 +42,6 @@ type Options struct {
 
 	Store  *storage.Store
 	Mesh   *mesh.Mesh
-	Gate   *upgrade.Gate
 	Logger *slog.Logger
 }
 
@@ -207,9 +205,6 @@ func withoutEvents(file maxdata.Parameters) maxdata.Parameters {
 // Set changes settings for the whole cluster. If that is not possible, it tries to change them for
 // this node, which then keeps proposing them. Its error is a [command.Fault].
 func (t *Table) Set(ctx context.Context, changes maxdata.Parameters) error {
-	if err := t.checkRedisVersionSettable(changes); err != nil {
-		return err
-	}
 	if t.hasEvents(changes) {
 		return nil
 	}

@@ -20,10 +20,7 @@ const stayTimeout = 3 * time.Second
 
 // checkMayStay fails with a *gossip.RefusedError if a member's leave cannot be cancelled now.
 func (m *Manager) checkMayStay(name string) error {
-	switch {
-	case !m.opt.Gate.Upgraded(peer.VersionRewind):
-		return &gossip.RefusedError{Reason: "a leave can be cancelled only when all members run 0.12.0 or later: upgrade them, or let another node join"}
-	case name != m.opt.Mesh.Self && !m.opt.Mesh.Peers.Up(name):
+	if name != m.opt.Mesh.Self && !m.opt.Mesh.Peers.Up(name) {
 		return &gossip.RefusedError{Reason: name + " is down, and only it can cancel its leave: start it again. If it is gone for good, let another node join, and remove it"}
 	}
 	return nil
@@ -53,7 +50,6 @@ func (m *Manager) stay() error {
 	if _, err := m.plannedEvent(change); err != nil {
 		return err
 	}
-	m.opt.Gate.Require(peer.VersionRewind)
 	return m.opt.Mesh.Gossip.Change(change)
 }
 

@@ -13,15 +13,12 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/mesh"
-	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/ring/upgrade"
 )
 
 // Options configure a [Manager].
 type Options struct {
 	Mesh        *mesh.Mesh
 	Coordinator *coordinator.Coordinator
-	Gate        *upgrade.Gate
 	Disk        Disk
 	Actor       uint64        // of this node's data directory
 	Join        []string      // the addresses of --join
@@ -81,9 +78,6 @@ func (m *Manager) Change(ctx context.Context, change gossip.Change) error {
 		}
 		change.Bytes = uint64(f.disks[change.To].then) // only the successor knows its disk
 	}
-	if change.Rewind {
-		m.opt.Gate.Require(peer.VersionRewind)
-	}
 	err := m.opt.Mesh.Gossip.Change(change)
 	if err == nil && change.Kind == ring.Leave {
 		err = m.checkLeave(ctx, change.Name)
@@ -98,7 +92,7 @@ func (m *Manager) Change(ctx context.Context, change gossip.Change) error {
 // last one back, so it rewinds.
 func (m *Manager) completeChange(change gossip.Change) gossip.Change {
 	change.W = m.opt.W
-	change.Rewind = change.Kind == ring.Set && m.opt.Mesh.View().Ring.Changing() && m.opt.Gate.Upgraded(peer.VersionRewind)
+	change.Rewind = change.Kind == ring.Set && m.opt.Mesh.View().Ring.Changing()
 	return change
 }
 

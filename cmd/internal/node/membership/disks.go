@@ -39,8 +39,7 @@ func (d Disk) encode() []byte {
 
 // gatherSizes returns the members' answers to ServeSizes, by name.
 func (m *Manager) gatherSizes(ctx context.Context, r *ring.Ring) map[string][]byte {
-	others := slices.DeleteFunc(m.opt.Mesh.Others(r), func(name string) bool { return !m.opt.Mesh.Peers.Speaks(name, peer.VersionSizes) })
-	sizes := m.opt.Mesh.Ask(ctx, others, peer.KindSizes, nil, mesh.AskTimeout)
+	sizes := m.opt.Mesh.Ask(ctx, m.opt.Mesh.Others(r), peer.KindSizes, nil, mesh.AskTimeout)
 	sizes[m.opt.Mesh.Self] = m.opt.Disk.encode()
 	return sizes
 }

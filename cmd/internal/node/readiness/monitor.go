@@ -158,9 +158,8 @@ func (m *Monitor) Tell(ctx context.Context, nodes []string, news []byte) {
 func (m *Monitor) Serve(req *peer.Request) {
 	var own heartbeat
 	if h, ok := decodeHeartbeat(req.Body); ok && m != nil {
-		listed := m.opts.Sentinel.Hear(req.Body[heartbeatBytes:]) && !req.Speaks(peer.VersionReplicaPort)
+		m.opts.Sentinel.Hear(req.Body[heartbeatBytes:])
 		m.update(func(t *tracker) {
-			t.own.hidden = t.own.hidden || listed
 			if h.level < t.peers[req.From.Name].level {
 				wakeup.Signal(m.changed)
 			}

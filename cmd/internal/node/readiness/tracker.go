@@ -38,14 +38,11 @@ const (
 type heartbeat struct {
 	level Level
 	inUse bool // a client has asked some Sentinel of the cluster for the master
-	// hidden makes a Ready node look Impaired to Sentinels before peer.VersionReplicaPort, so that
-	// they name other nodes. They would list its master port as a replica, which clients refuse.
-	hidden bool
 }
 
 const (
 	flagInUse  = 1 << iota
-	flagHidden // the level is Ready, whatever the first byte says
+	flagHidden // the level is Ready, whatever the first byte says; only 0.12.0 sets it
 )
 
 func (h heartbeat) encode() []byte {
@@ -53,14 +50,10 @@ func (h heartbeat) encode() []byte {
 	if h.inUse {
 		flags = flagInUse
 	}
-	if h.hidden && h.level == Ready {
-		return []byte{byte(Impaired), flags | flagHidden}
-	}
 	return []byte{byte(h.level), flags}
 }
 
-// heartbeatBytes is the size of a heartbeat. The Sentinel's news follow it, which nodes before
-// peer.VersionNews skip.
+// heartbeatBytes is the size of a heartbeat. The Sentinel's news follow it.
 const heartbeatBytes = 2
 
 // decodeHeartbeat skips further bytes.
@@ -68,8 +61,8 @@ func decodeHeartbeat(b []byte) (h heartbeat, ok bool) {
 	if len(b) < heartbeatBytes {
 		return h, false
 	}
-	h = heartbeat{level: min(Level(b[0]), Ready), inUse: b[1]&flagInUse != 0, hidden: b[1]&flagHidden != 0}
-	if h.hidden {
+	h = heartbeat{level: min(Level(b[0]), Ready), inUse: b[1]&flagInUse != 0}
+	if b[1]&flagHidden != 0 {
 		h.level = Ready
 	}
 	return h, true

@@ -135,13 +135,10 @@ func TestCutOffNodeNeverNamesOnlyItself(t *testing.T) {
 	}
 }
 
-// Older Sentinels read only the first byte as the level.
-func TestHiddenNodeIsReadyOnlyForNewerSentinels(t *testing.T) {
+// A node of 0.12.0 that has hidden from older Sentinels does so until it restarts.
+func TestHiddenNodeIsReady(t *testing.T) {
 	t.Parallel()
-	for level, older := range map[Level]Level{Out: Out, Impaired: Impaired, Ready: Impaired} {
-		b := heartbeat{level: level, inUse: true, hidden: true}.encode()
-		if h, _ := decodeHeartbeat(b); h.level != level || !h.inUse || Level(b[0]) != older {
-			t.Errorf("level %d is sent as %v, and read as %+v", level, b, h)
-		}
+	if h, _ := decodeHeartbeat([]byte{byte(Impaired), flagHidden}); h.level != Ready {
+		t.Errorf("it is read as %+v", h)
 	}
 }

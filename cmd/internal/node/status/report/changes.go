@@ -3,8 +3,6 @@ package report
 import (
 	"fmt"
 	"strings"
-
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // LackOfRoom returns the changes of members that wait for full disks, with the way back.
@@ -16,11 +14,7 @@ func (s Status) LackOfRoom() (out Findings) {
 		if m.Slots == 0 && m.Strays+m.Hints > 0 { // it keeps these until their owners have stored them
 			full = strings.Join(s.membersWhere(isFull), ", ")
 		}
-		switch {
-		case !m.Leaving || IsDown(m) || full == "":
-		case s.Protocol < int(peer.VersionRewind):
-			out.do("%s is leaving, but the disk is full at %s: let another node join, or free space", m.Name, full)
-		default:
+		if m.Leaving && !IsDown(m) && full != "" {
 			out.do("%s is leaving, but the disk is full at %s: let another node join, or free space; or cancel the leave: %s",
 				m.Name, full, s.command("leave "+m.Name+" --cancel"))
 		}
