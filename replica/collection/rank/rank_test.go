@@ -70,3 +70,16 @@ func TestIndex(t *testing.T) {
 		}
 	})
 }
+
+// A few large removals leave no copy of the collection in its change log.
+func TestLogIsBoundedInBytes(t *testing.T) {
+	const steps, perStep, size = 8, 400, 500
+	x, name := &Index{MarkSpacing: 512}, []byte("z")
+	x.Track(name, 0, steps*perStep+1)
+	for state := range uint64(steps) {
+		x.Change(name, Change{Was: state, Now: state + 1, Removed: slices.Repeat([][]byte{make([]byte, size)}, perStep)})
+	}
+	if n := len(x.collections["z"].log); n != 1 || x.IsBehind(name, steps-1) {
+		t.Errorf("the log has %d changes of %d bytes each, want only the last", n, perStep*size)
+	}
+}
