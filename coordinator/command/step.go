@@ -69,7 +69,11 @@ func step(tx *Tx, c *Call) Reply {
 		return tx.Fail(err)
 	}
 	removal := &calls[0]
-	usual := tx.cell.Size()/max(tx.View().Len(), 1) + version.FieldOverhead
+	usual := tx.cell.Size() / max(tx.View().Len(), 1)
+	if kind, _ := tx.Kind(); kind == version.SortedSet {
+		usual *= 2 // a member is in the keys of two rows, and so in both their deletions
+	}
+	usual += version.FieldOverhead
 	most := min(max(c.Env.BytesPerStep()/2/usual, 1), MaxStep) // half: the next step runs beside the garbage of this one
 	reply, rest := cmd.StepHandler(tx, removal, most)
 	for budget.IsRefusal(tx.err) && most > 1 { // these elements are larger than the usual one
