@@ -122,7 +122,7 @@ func startKeyDBProxy(t *testing.T, server string, fields func() string) string {
 	alter := func(c redcon.Command) []byte {
 		switch name := strings.ToLower(string(c.Args[0])); {
 		case name == "info":
-			text := direct.Info(t.Context(), "all").Val() + "redis_version:6.3.4\r\nrole:active-replica\r\nmvcc_depth:0\r\n" + fields()
+			text := direct.Info(t.Context(), "all").Val() + "redis_version:6.3.4\r\nrole:active-replica\r\nserver_threads:2\r\n" + fields()
 			return redcon.AppendAny(nil, []string{"ECHO", text})
 		case name == "pttl" && len(c.Args) == 3:
 			ttl := map[bool]int{false: -1, true: 60_000}[string(c.Args[2]) == expiringMember]

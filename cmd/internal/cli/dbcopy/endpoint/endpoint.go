@@ -111,7 +111,7 @@ func describe(t connect.Target, info Info) (Endpoint, error) {
 	if version, ok := info["valkey_version"]; ok {
 		e.Product, e.Version = Valkey, version
 	}
-	if _, ok := info["mvcc_depth"]; ok {
+	if _, ok := info["server_threads"]; ok { // KeyDB does not name itself, but all its releases have this field
 		e.Product = KeyDB
 	}
 	if version, ok := info["kvrocks_version"]; ok {
@@ -173,13 +173,18 @@ func (e Endpoint) Shares(ids []string) bool {
 // Info is the reply of INFO, by the names of its fields.
 type Info map[string]string
 
-// ParseInfo parses the reply of INFO. KeyDB repeats slave_repl_offset for each of its masters, so
-// the later ones get the prefix of their master's other fields.
+// ParseInfo parses the reply of INFO. KeyDB repeats slave_repl_offset for each of its masters, and KeyDB 5
+// all their fields. Those of the later masters get a number, as KeyDB 6 gives it to the other fields.
 func ParseInfo(text string) Info {
 	info, masters := make(Info), 0
 	for line := range strings.Lines(text) {
 		name, value, ok := strings.Cut(strings.TrimSpace(line), ":")
-		if name == offsetField(0) {
+		switch name {
+		case "master_host", "master_port", "master_link_status":
+			if _, repeated := info[name]; repeated {
+				name = masterField(masters, strings.TrimPrefix(name, "master_"))
+			}
+		case offsetField(0):
 			name = offsetField(masters)
 			masters++
 		}

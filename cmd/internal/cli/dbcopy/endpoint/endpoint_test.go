@@ -54,15 +54,23 @@ func TestMasterOnTheReplicasMachine(t *testing.T) {
 
 func TestActiveReplicaWithSeveralMasters(t *testing.T) {
 	t.Parallel()
-	s := Server{Info: ParseInfo("redis_version:6.3.4\nrole:active-replica\nmvcc_depth:0\n" +
-		"master_host:a\nmaster_port:1\nslave_repl_offset:10\nmaster_1_host:b\nmaster_1_port:2\nslave_repl_offset:20\n")}
-	if e, err := describe(connect.Target{}, s.Info); err != nil || e.Kind() != "KeyDB 6.3.4" || !e.Active || e.Replica {
-		t.Errorf("it is %+v, %v", e, err)
-	}
-	for offsets, want := range map[[2]string]bool{{"10", "20"}: true, {"11", "20"}: false, {"10", "21"}: false} {
-		chain := Chain{s, {Info: Info{"master_repl_offset": offsets[0]}}, {Info: Info{"master_repl_offset": offsets[1]}}}
-		if s.Info.countMasters() != 2 || s.hasReached(chain) != want {
-			t.Errorf("with masters at %v, it has reached them: %v", offsets, !want)
+	for version, second := range map[string]string{
+		"5.3.3": "master_host:b\nmaster_port:2\n",
+		"6.2.2": "master_1_host:b\nmaster_1_port:2\n",
+	} {
+		s := Server{Info: ParseInfo("redis_version:" + version + "\nrole:active-replica\nserver_threads:2\n" +
+			"master_host:a\nmaster_port:1\nslave_repl_offset:10\n" + second + "slave_repl_offset:20\n")}
+		if e, err := describe(connect.Target{}, s.Info); err != nil || e.Kind() != "KeyDB "+version || !e.Active || e.Replica {
+			t.Errorf("it is %+v, %v", e, err)
+		}
+		if a, b := s.master(0).Addr(), s.master(1).Addr(); a != "a:1" || b != "b:2" {
+			t.Errorf("the masters of %s are %s and %s", version, a, b)
+		}
+		for offsets, want := range map[[2]string]bool{{"10", "20"}: true, {"11", "20"}: false, {"10", "21"}: false} {
+			chain := Chain{s, {Info: Info{"master_repl_offset": offsets[0]}}, {Info: Info{"master_repl_offset": offsets[1]}}}
+			if s.Info.countMasters() != 2 || s.hasReached(chain) != want {
+				t.Errorf("with masters at %v, %s has reached them: %v", offsets, version, !want)
+			}
 		}
 	}
 }
