@@ -45,13 +45,13 @@ func (b *builder) expireFields(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		pipe := b.link.conn.Pipeline()
-		for _, c := range datatype.ExpireFields(b.name, &piece) {
-			pipe.Do(ctx, c...)
-		}
-		pipe.Expire(ctx, b.name, temporaryTTL)
 		b.link.allowBytes(maxBatchBytes)
-		if err := firstError(pipe.Exec(ctx)); redis.HasErrorPrefix(err, "unknown command") {
+		err := b.send(ctx, func(pipe redis.Pipeliner) {
+			for _, c := range datatype.ExpireFields(b.name, &piece) {
+				pipe.Do(ctx, c...)
+			}
+		})
+		if redis.HasErrorPrefix(err, "unknown command") {
 			return errNoFieldExpiry
 		} else if err != nil {
 			return err

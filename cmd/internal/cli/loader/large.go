@@ -73,7 +73,7 @@ func (wr *writer) storeLarge(ctx context.Context, w *write) error {
 		return err
 	}
 	b := w.builder
-	if b.inPlace {
+	if b.inPlace != nil {
 		return wr.storeInPlace(ctx, w)
 	}
 	again := b.complete
@@ -95,22 +95,37 @@ func (wr *writer) storeLarge(ctx context.Context, w *write) error {
 // prepareBuilder keeps the builder of the last attempt if it can resume, and else starts over.
 func (wr *writer) prepareBuilder(ctx context.Context, w *write) error {
 	if old := w.builder; old != nil {
+		if old.inPlace != nil {
+			return nil
+		}
 		if ok, err := old.resume(ctx); ok || err != nil {
 			return err
 		}
-		if old.exists || !old.inPlace { // else it may be another client's key
-			wr.removeTemporary(ctx, w.DB, old.name)
+		wr.removeTemporary(ctx, w.DB, old.name)
+		if err := w.countRestart(); err != nil {
+			return err
 		}
-		if old.exists && old.inPlace {
-			return errInterruptedInPlace
-		}
+		w.builder = nil
 	}
-	if w.builds++; w.builds > maxBuilds {
-		return refusal{fmt.Errorf("it was interrupted %d times: try again when the cluster is healthy", maxBuilds)}
+	tight, err := wr.lacksRoomToRename(ctx, w.spool)
+	if err != nil {
+		return err
 	}
 	w.builder = &builder{link: wr.link, name: temporaryName(w.slot), typ: datatype.OfRDB(w.spool.kind), spool: w.spool, now: wr.Now}
-	if wr.lacksRoomToRename(ctx, w.spool) {
-		w.builder.name, w.builder.inPlace, w.builder.replace = string(w.Name), true, wr.opts.Replace
+	if tight {
+		w.builder.name, w.builder.inPlace = string(w.Name), &inPlace{replace: wr.opts.Replace}
+	}
+	return nil
+}
+
+// countRestart fails if a key has started over too often. The link bounds the attempts that have stored nothing.
+func (w *write) countRestart() error {
+	if w.builder.begun {
+		w.builder.begun = false
+		w.builds++
+	}
+	if w.builds >= maxBuilds {
+		return refusal{fmt.Errorf("it was interrupted %d times: try again when the cluster is healthy", maxBuilds)}
 	}
 	return nil
 }
@@ -137,8 +152,9 @@ type builder struct {
 	spool *spool
 	now   func() time.Time
 
-	inPlace, replace bool // name is the key's own (in_place.go); its old value is overwritten
+	inPlace *inPlace // nil unless name is the key's own
 
+	begun                    bool  // a RESTORE has succeeded
 	exists, filled, complete bool  // filled: only the expiries of fields may be missing
 	length                   int64 // that the key must have by now
 	stored                   int   // pieces
@@ -151,11 +167,17 @@ func (b *builder) resume(ctx context.Context) (bool, error) {
 	if !b.exists || b.filled {
 		return b.filled, nil
 	}
+	fenced, err := b.fence(ctx)
+	if err != nil {
+		return false, err
+	}
 	length, err := b.readLength(ctx)
 	switch {
-	case err != nil || length < b.length:
+	case err != nil || length < b.length || length > b.length+b.inDoubt:
 		return false, err
-	case b.typ.HasNamedElements() || b.inDoubt == 0 && length == b.length:
+	case b.typ.HasNamedElements():
+		return true, nil // extend settles the doubt
+	case length == b.length && (fenced || b.inDoubt == 0):
 	case length == b.length+b.inDoubt:
 		b.stored++
 	default:
@@ -163,6 +185,19 @@ func (b *builder) resume(ctx context.Context) (bool, error) {
 	}
 	b.length, b.inDoubt = length, 0
 	return true, nil
+}
+
+// send pipelines writes to the key, and renews its expiry. It may call queue twice.
+func (b *builder) send(ctx context.Context, queue func(redis.Pipeliner)) error {
+	renewing := func(pipe redis.Pipeliner) error {
+		queue(pipe)
+		pipe.Expire(ctx, b.name, temporaryTTL)
+		return nil
+	}
+	if b.inPlace != nil {
+		return b.sendWatched(ctx, renewing)
+	}
+	return firstError(b.link.conn.Pipelined(ctx, renewing))
 }
 
 func (b *builder) readLength(ctx context.Context) (int64, error) {
@@ -225,15 +260,16 @@ func (b *builder) sendPieces(ctx context.Context) error {
 }
 
 // create uses RESTORE, so that the key never exists without an expiry.
-func (b *builder) create(ctx context.Context, v rdb.Value) error {
+func (b *builder) create(ctx context.Context, v rdb.Value) (err error) {
 	v.Expiries = nil // see expireFields
 	payload := rdb.Append(nil, v)
 	b.link.allowBytes(int64(len(payload)))
-	command := []any{"restore", b.name, temporaryTTL.Milliseconds(), payload}
-	if b.replace {
-		command = append(command, "replace")
+	if b.inPlace != nil {
+		err = b.createInPlace(ctx, payload)
+	} else {
+		err = b.link.conn.Do(ctx, "restore", b.name, temporaryTTL.Milliseconds(), payload).Err()
 	}
-	err := b.link.conn.Do(ctx, command...).Err()
+	b.begun = b.begun || err == nil
 	b.exists, b.length = err == nil, int64(v.Len())
 	return err
 }
@@ -267,7 +303,7 @@ func (b *builder) createAndClaim(ctx context.Context, empty rdb.Value) error {
 	b.exists = false // until the end: an interrupted stream starts over
 	for at := 0; err == nil && at < len(claims); at += pageSize {
 		b.link.allowBytes(maxBatchBytes)
-		err = firstError(b.link.conn.Pipelined(ctx, func(pipe redis.Pipeliner) error {
+		err = b.send(ctx, func(pipe redis.Pipeliner) {
 			for i := at; i < min(at+pageSize, len(claims)); i++ {
 				c, id := &claims[i], formatID(claims[i].ID)
 				if i == 0 || c.ID != claims[i-1].ID {
@@ -275,17 +311,14 @@ func (b *builder) createAndClaim(ctx context.Context, empty rdb.Value) error {
 				}
 				pipe.Do(ctx, "xclaim", b.name, c.group.Name, c.group.Consumers[c.Consumer].Name, 0, id, "time", c.Delivered, "retrycount", c.Times, "force", "justid")
 			}
-			pipe.Expire(ctx, b.name, temporaryTTL)
-			return nil
-		}))
+		})
 		b.link.noteProgress()
 	}
 	if err == nil {
-		err = firstError(b.link.conn.Pipelined(ctx, func(pipe redis.Pipeliner) error {
+		err = b.send(ctx, func(pipe redis.Pipeliner) {
 			pipe.Do(ctx, "xtrim", b.name, "maxlen", 0)
 			pipe.Do(ctx, "xsetid", b.name, "0-0", "entriesadded", empty.Stream.Added)
-			return nil
-		}))
+		})
 	}
 	b.exists = err == nil
 	return err
@@ -300,24 +333,30 @@ type claim struct {
 func (b *builder) extend(ctx context.Context, v rdb.Value) error {
 	size, _ := v.Size()
 	b.link.allowBytes(int64(size))
-	pipe := b.link.conn.Pipeline()
 	var added *redis.Cmd
 	commands := b.typ.Rebuild(b.name, &v)
-	for _, c := range commands {
-		added = pipe.Do(ctx, c...)
-	}
-	pipe.Expire(ctx, b.name, temporaryTTL)
-	n := int64(v.Len())
-	if err := firstError(pipe.Exec(ctx)); err != nil {
-		if len(commands) > 1 || !redis.HasErrorPrefix(added.Err(), "NOQUORUM") { // else nothing was stored
-			b.inDoubt = n
+	err := b.send(ctx, func(pipe redis.Pipeliner) {
+		for _, c := range commands {
+			added = pipe.Do(ctx, c...)
 		}
+	})
+	n := int64(v.Len())
+	switch {
+	case added == nil, errors.Is(err, redis.TxFailedErr), len(commands) == 1 && redis.HasErrorPrefix(added.Err(), "NOQUORUM"):
+		return err // nothing was stored
+	case err != nil:
+		b.inDoubt = n
 		return err
-	}
-	if b.typ.HasNamedElements() {
+	case b.inDoubt > 0: // either copy of the piece may have added its elements
+		length, err := b.readLength(ctx)
+		if err != nil {
+			return err
+		}
+		n = min(max(length-b.length, 0), n)
+	case b.typ.HasNamedElements():
 		n, _ = added.Int64() // HSCAN and its kin may return a member twice
 	}
-	b.length += n
+	b.length, b.inDoubt = b.length+n, 0
 	return nil
 }
 
@@ -337,13 +376,12 @@ func emptyStream(s *spool) rdb.Value {
 // setStreamPositions restores the counters of a stream, and how far each group has read.
 func (b *builder) setStreamPositions(ctx context.Context) error {
 	s := &b.spool.stream
-	return firstError(b.link.conn.Pipelined(ctx, func(pipe redis.Pipeliner) error {
+	return b.send(ctx, func(pipe redis.Pipeliner) {
 		pipe.Do(ctx, "xsetid", b.name, formatID(s.Last), "entriesadded", s.Added, "maxdeletedid", formatID(s.MaxDeleted))
 		for _, g := range s.Groups {
 			pipe.Do(ctx, "xgroup", "setid", b.name, g.Name, formatID(g.Last), "entriesread", max(g.Read, -1))
 		}
-		return nil
-	}))
+	})
 }
 
 // expiryCommand returns the command that replaces temporaryTTL by the key's own expiry.

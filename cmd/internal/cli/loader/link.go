@@ -152,12 +152,14 @@ type refusal struct{ error }
 
 func (r refusal) Unwrap() error { return r.error }
 
+const diskFullReply = "ERR nothing was stored: disk full"
+
 // Error replies, by how they begin. Any other concerns only its key.
 var (
 	transientReplies = append([]string{"ERR this node", "ERR max number of clients"}, connect.TransientReplies...)
 	finalReplies     = []string{
 		"NOAUTH", "WRONGPASS", "READONLY", "OOM", "MISCONF", "NOREPLICAS",
-		"ERR nothing was stored: disk full", "ERR unknown command",
+		diskFullReply, "ERR unknown command",
 	}
 )
 

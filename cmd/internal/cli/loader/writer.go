@@ -53,11 +53,11 @@ type write struct {
 	step    step
 	spool   *spool   // the value, if Payload is nil
 	builder *builder // of a large value, from the last attempt
-	builds  int
-	recoded int   // how many of its forms recode has tried
-	weight  int64 // its share of the memory budget
-	differs bool  // a comparison has found another value in the target
-	unsure  bool  // an attempt has failed, but may have taken effect
+	builds  int      // that were given up
+	recoded int      // how many of its forms recode has tried
+	weight  int64    // its share of the memory budget
+	differs bool     // a comparison has found another value in the target
+	unsure  bool     // an attempt has failed, but may have taken effect
 
 	barrier chan<- struct{} // if set, this is no write: signal when all before it are done
 }
