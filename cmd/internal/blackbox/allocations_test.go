@@ -15,7 +15,7 @@ import (
 // A pipelined write allocates within a budget, on all three nodes together. Unlike a rate, that hardly depends on the
 // machine's load. The budgets are close to what is usual, so the best of several rounds counts.
 func TestAllocationsOfAWrite(t *testing.T) {
-	testenv.Medium(t)
+	testenv.Long(t)
 	if raceEnabled {
 		t.Skip("the race detector has pools drop what they are given")
 	}

@@ -35,6 +35,7 @@ func TestNodeWiped(t *testing.T) {
 
 // TestTwoWiped: once the cluster has settled, one of three disks is enough.
 func TestTwoWiped(t *testing.T) {
+	testenv.Long(t) // CI has TestNodeWiped
 	t.Parallel()
 	c := startLab(t, 3, "--durability", "interval")
 	l := startLoad(t, c)
@@ -104,7 +105,7 @@ func (s *server) fill(leave uint64) (filler string) {
 // A node restores its own backup, although its disk has no room for the largest key twice. The restore keeps a
 // core busy, and would outlast its time limit beside the other tests.
 func TestRestoreOfKeyThatFillsTheDisk(t *testing.T) {
-	testenv.Medium(t)
+	testenv.Long(t)
 	const elements, size = 900, 60_000
 	s := startSmallDisk(t, 1, "--request-memory", "64MiB", "--timeout", "4s", "--durability", "interval").n(1)
 	file, value := filepath.Join(t.TempDir(), "all.rdb"), make([]byte, size)
@@ -168,6 +169,7 @@ func TestFullDisk(t *testing.T) {
 // TestFullClusterGrows: the disks of all three nodes are full. Three more nodes take half of their data, and all nodes
 // take writes again (invariant: no dead end).
 func TestFullClusterGrows(t *testing.T) {
+	testenv.Long(t) // CI has TestWayOut
 	t.Parallel()
 	c := newLab(t, 6, "--min-free-disk", "112MiB", "--first-nodes", "n1,n2,n3")
 	old := &cluster{t: t, nodes: c.nodes[:3]}
@@ -257,6 +259,7 @@ func TestDeletesWithoutRoom(t *testing.T) {
 // TestNoRoomAtAll: a disk suddenly fills to the last byte. Whether the node continues or exits,
 // it acknowledges no write that it cannot store, and it restarts with every acknowledged write.
 func TestNoRoomAtAll(t *testing.T) {
+	testenv.Long(t) // CI has TestFullDisk and TestDeletesWithoutRoom
 	t.Parallel()
 	c := startSmallDisk(t, 3, "--min-free-disk", "0")
 	l := startLoad(t, c)

@@ -10,7 +10,7 @@ import (
 )
 
 // TestFidelity runs the same scripts, in both protocols, round-robin on a cluster of three
-// nodes and on a real redis-server. It compares the replies.
+// nodes and on a real redis-server. It compares the replies. The scripts for a single node are left to TestLikeRedis.
 func TestFidelity(t *testing.T) {
 	t.Parallel()
 	scripts, err := fidelity.Load(filepath.Join("..", "..", "..", "resp", "testdata", "redis"))
@@ -19,7 +19,9 @@ func TestFidelity(t *testing.T) {
 	}
 	byNeeds := map[fidelity.Needs][]fidelity.Script{}
 	for _, s := range scripts {
-		byNeeds[s.Needs] = append(byNeeds[s.Needs], s)
+		if !s.Needs.Cluster && !s.Needs.Alone {
+			byNeeds[s.Needs] = append(byNeeds[s.Needs], s)
+		}
 	}
 	for needs, scripts := range byNeeds {
 		t.Run(fmt.Sprintf("%+v", needs), func(t *testing.T) {
@@ -29,20 +31,13 @@ func TestFidelity(t *testing.T) {
 }
 
 func compareServers(t *testing.T, needs fidelity.Needs, scripts []fidelity.Script) {
-	size := 3
-	if needs.Cluster || needs.Alone {
-		size = 1
-	}
+	const size = 3
 	theirs := fidelity.DialUnix(fidelity.Start(t, needs.Server.Program(), needs))
 	nodes := startCluster(t, size, "--requirepass", needs.Password).nodes
 	for i := range scripts {
 		for _, proto := range []int{2, 3} {
 			n := nodes[(i+proto)%size]
-			addr := n.addr()
-			if needs.Cluster {
-				addr = n.clusterAddr()
-			}
-			diffs, err := fidelity.Compare(theirs, tcpDial(addr), &scripts[i], proto)
+			diffs, err := fidelity.Compare(theirs, tcpDial(n.addr()), &scripts[i], proto)
 			if err != nil {
 				t.Errorf("%s at %s: %v", &scripts[i], n.name, err)
 			}

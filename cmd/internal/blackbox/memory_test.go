@@ -18,7 +18,7 @@ import (
 // Neither a command beyond the limits nor a short pipeline on large values takes a node beyond the memory
 // that the manual plans.
 func TestMemoryStaysAsPlanned(t *testing.T) {
-	testenv.Medium(t)
+	testenv.Long(t)
 	t.Parallel()
 	const plannedMiB, maxCommand = 64*7/4 + 144, 512 << 20
 	const size, keys, mostFiles = 1 << 20, 200, 1000
@@ -56,7 +56,7 @@ func TestMemoryStaysAsPlanned(t *testing.T) {
 // A short transaction that would take hundreds of megabytes is refused as it runs, whichever node leads it
 // and however it commits. None of its writes is stored, and another client's writes to its slot all are.
 func TestCostlyTransactionsAreRefused(t *testing.T) {
-	testenv.Medium(t)
+	testenv.Long(t)
 	t.Parallel()
 	const plannedMiB, mostFiles = 64*7/4 + 144, 1000
 	const nodes, size, commands = 2, 1 << 20, 500
@@ -221,7 +221,7 @@ func TestCostlyCommandsAreRefused(t *testing.T) {
 // A node restores the backup of a node of its size, although no request has the memory for its keys. The restore
 // keeps a core busy, and would outlast its time limit beside the other tests.
 func TestRestoreOfKeysBeyondRequestMemory(t *testing.T) {
-	testenv.Medium(t)
+	testenv.Long(t)
 	const elements, size, entries, atOnce = 500, 60_000, 70_000, 1000
 	flags := []string{"--cache", "64MiB", "--request-memory", "64MiB", "--timeout", "4s", "--durability", "interval"}
 	from, to := startCluster(t, 1, flags...).n(1), startCluster(t, 1, flags...).n(1)

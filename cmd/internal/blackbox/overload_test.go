@@ -39,7 +39,7 @@ func TestSteadyUnderLoad(t *testing.T) {
 	}{
 		{"interval", "interval", 3, 90_000, true}, // its nodes have less to do than those that sync
 		{"always", "always", 3, 90_000, false},
-		{"five nodes", "always", 5, 200_000, false}, // most commands are forwarded
+		{"five nodes", "always", 5, 200_000, true}, // most commands are forwarded
 	} {
 		t.Run(k.name, func(t *testing.T) {
 			if k.long {

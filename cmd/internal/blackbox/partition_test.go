@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/netlab"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // wantWritable fails the test if a blind write at one of the nodes fails after the first second of
@@ -84,6 +85,7 @@ func cutTime(t *testing.T) time.Duration {
 // Meanwhile it is killed and restarted, which leaves the peers' connections half open. It
 // refuses writes that cannot reach a quorum, and rejoins by itself.
 func TestCutOff(t *testing.T) {
+	testenv.Long(t) // CI has TestPartitions
 	t.Parallel()
 	c := startLab(t, 3)
 	l := startLoad(t, c)

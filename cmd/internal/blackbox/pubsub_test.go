@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // published is a test message: its publisher and its sequence number.
@@ -174,6 +176,7 @@ func TestPublishSubscribe(t *testing.T) {
 // TestPublishWithAFrozenNode: a frozen node delays a PUBLISH only briefly, and not at all once
 // the other nodes have detected it.
 func TestPublishWithAFrozenNode(t *testing.T) {
+	testenv.Long(t) // CI has TestPublishBesideAFailedNode
 	t.Parallel()
 	schedule(t, few)
 	c := startCluster(t, 3)

@@ -110,8 +110,8 @@ func failOver(t *testing.T, libraries []sentinelLibrary, fault nodeFault) map[st
 		if fault.clean {
 			app.wantPausesWithin(comeback, returnPause)
 			app.wantNoErrors(comeback)
-		} else if pause := app.wantPausesWithin(comeback, failoverTime+app.blocks); pause > returnPause {
-			t.Logf("%s pauses for %v when the node returns", app.name, pause)
+		} else {
+			app.wantPausesWithin(comeback, failoverTime+app.blocks)
 		}
 		app.wantNothingLost(survivor)
 	}

@@ -6,12 +6,15 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestQueueAndBalanceInHome: an application keeps jobs and balances in a home, and waits for a second site. An
 // outage of that site drops no job. The home is then lost during the catch-up, and the second site goes on
 // from the last acknowledgements.
 func TestQueueAndBalanceInHome(t *testing.T) {
+	testenv.Long(t) // CI has TestShopInTwoSites
 	t.Parallel()
 	const jobs = 300
 	c, ctx := startEast(t), t.Context()

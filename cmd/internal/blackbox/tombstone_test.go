@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // infoNumber reads a number of INFO's dynaring section.
@@ -56,6 +58,7 @@ func writeAndDelete(s, other *server, first, count int, value string) error {
 // shrinks again: no cell is left of these keys, and the disk holds little more than the live
 // ones. Deleted keys stay deleted after a restart of every node.
 func TestDeletesGiveSpaceBack(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	const (
 		kept = 200

@@ -11,12 +11,15 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // Each client moves amounts between two accounts in different hash slots, by optimistic
 // read-modify-write. One node is killed repeatedly, and once all nodes are. No transfer stays
 // half done, nor does any move of an element.
 func TestTransfersAmongKills(t *testing.T) {
+	testenv.Long(t) // CI has TestBank and TestWatchLosesNoUpdate
 	t.Parallel()
 	schedule(t, few)
 	c := startCluster(t, 3)

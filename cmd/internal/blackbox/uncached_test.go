@@ -12,11 +12,14 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestUncachedAmongKills: with five times as much data as the row cache holds, no read returns less than
 // was acknowledged, while one node and then all are killed. In the end the replicas are equal.
 func TestUncachedAmongKills(t *testing.T) {
+	testenv.Long(t) // CI has TestNodeKilled, and simulated nodes with tiny caches
 	t.Parallel()
 	schedule(t, few)
 	c := startCluster(t, 3, "--cache", "8MiB")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/replica/knobs"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // This file checks the invariants of steady cost and of progress under load, on a key that is never left alone.
@@ -198,8 +199,11 @@ func growths(young, old []reading) (all []string) {
 // seeds have different loads.
 func TestAging(t *testing.T) {
 	var seeds []uint64
-	for i := range agingLoads {
-		seeds = append(seeds, uint64(len(agingLoads)+i))
+	oneOfEachType := []string{"queue", "capped stream", "renewed string", "expiring fields", "deleted set", "leaderboard"}
+	for i, load := range agingLoads {
+		if testenv.IsLong() || slices.Contains(oneOfEachType, load.name) {
+			seeds = append(seeds, uint64(len(agingLoads)+i))
+		}
 	}
 	for _, seed := range chosenSeeds(seeds) {
 		rng, load := rand.New(rand.NewPCG(seed, 0)), agingLoads[seed%uint64(len(agingLoads))]
