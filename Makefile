@@ -26,7 +26,11 @@ export RAPID_SEED ?= 1
 
 # All targets, and the tests that build programs, use the same flags, so that each package is compiled
 # once. Only `make build` adds debug information, and only it and releases use cmd/dynaring/default.pgo.
-export GOFLAGS := $(shell go env GOFLAGS) -pgo=off -trimpath -gcflags=all=-dwarf=false
+# The tag spares the C compiler a zstd library, with which the store compresses nothing.
+export GOFLAGS := $(shell go env GOFLAGS) -pgo=off -trimpath -gcflags=all=-dwarf=false -tags=pebblegozstd
+
+# Compilers and tests allocate much and keep little, so rarer garbage collection saves time.
+ROOMY := GOGC=400 GOMEMLIMIT=2GiB
 
 help: ## List the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -44,46 +48,58 @@ dist: ## Build a release in dist: archives, packages, images (PLATFORMS, as in l
 
 run: ## Run a cluster of three nodes on ports 7001, 7002 and 7003; unlike make build, without the compiler's profile
 	@echo 'Building bin/dynaring. The first time, Go downloads and compiles the dependencies, which takes some minutes.'
-	go build -ldflags '-X main.version=$(VERSION)' -o bin/dynaring ./cmd/dynaring
+	$(ROOMY) go build -ldflags '-X main.version=$(VERSION)' -o bin/dynaring ./cmd/dynaring
 	bin/dynaring local --nodes 3
 
-# Compilers and tests allocate much and keep little, so rarer garbage collection saves time.
-ROOMY := GOGC=400 GOMEMLIMIT=2GiB
 # $(call test,ARGUMENTS) is go test with a summary. Go's cache of results does not notice that a program
 # was installed, so it is not used.
 test = go run ./cmd/internal/testreport $(1) -vet=off -count=1 -timeout $(TIMEOUT)
 TIMEOUT := 1h
 test race: TIMEOUT := 10m
 UNITS = $$(go list ./... | grep -v -e /sim$$ -e /blackbox$$)
+CMD_UNITS = $$(go list ./cmd/... | grep -v -e /sim$$ -e /blackbox$$ -e /layers$$)
 # A plain go test ./... must pass too. Compiling everything again without GOFLAGS would double CI's time, so these
 # tests are built with the flags, and run without the variables. Only the seed stays fixed.
 PLAIN := -exec 'env -u GOFLAGS -u RAPID_STEPS -u RAPID_CHECKS'
 
 # A test names its own level: see docs/design/testing.md.
-test-medium test-console: export DYNARING_TEST_LEVEL ?= medium
+test-rest test-console: export DYNARING_TEST_LEVEL ?= medium
 test-long test-release laws: export DYNARING_TEST_LEVEL := long
-test test-medium race: export RAPID_STEPS ?= 15
+test test-rest race: export RAPID_STEPS ?= 15
+
+# make test lists in LEFT what it leaves to test-medium, so that no test runs twice. $(call left,CONDITION) gives go test
+# the arguments for those of its lines, "PACKAGE TEST", that meet a condition of awk.
+LEFT := bin/tests-left
+left = $$(awk '$(1) {if (!seen[$$1]++) print $$1; names = names "|" $$2} END {print "-run=^(" substr(names, 2) ")$$"}' $(LEFT))
 
 # Compiling and linking take most of the time. So the packages in cmd are tested only through whole nodes here.
 test: ## For every commit: the unit tests outside cmd, some simulations, and real processes; needs only Go
-	$(ROOMY) RAPID_CHECKS=20 $(call test,$(BLACKBOX) $(SIM) ./cmd/internal/layers $$(go list ./... | grep -v /cmd/))
+	@mkdir -p bin && rm -f $(LEFT)
+	$(ROOMY) RAPID_CHECKS=20 TESTREPORT_LEFT=$(LEFT) $(call test,$(BLACKBOX) $(SIM) ./cmd/internal/layers $$(go list ./... | grep -v /cmd/))
+
+test-medium: test test-rest ## Also the other unit tests and simulations, faults, upgrades, packages and the console
 
 # A process runs one simulation at a time, on little more than one core, so two processes share them. They do not run
 # beside real nodes: either those would starve, or the simulations, which their watchdog takes for a hang.
-SIM_HALF := '^Test[A-Q]'
-test-medium: ## Also the other unit tests and simulations, faults, upgrades, packages and the console
-	$(ROOMY) $(call test,$(PLAIN) $(UNITS))
-	$(call test,$(BLACKBOX))
-	for module in $(MODULES); do $(call test,-C $$module ./...); done
-	$(ROOMY) $(call test,$(SIM) -run $(SIM_HALF)) & status=0; \
-	  $(ROOMY) $(call test,$(SIM) -skip $(SIM_HALF)) || status=1; \
+test-rest: ## Only what test-medium adds to the last make test
+	@test -s $(LEFT) || { echo 'make test has to pass first, at the short level'; exit 2; }
+	$(call test,$(call left,/\/blackbox /))
+	$(ROOMY) $(call test,$(PLAIN) $(call left,!/\/(blackbox|sim) /))
+	$(ROOMY) $(call test,$(PLAIN) $(CMD_UNITS))
+	for module in $(filter-out $(BENCH),$(MODULES)); do $(call test,-C $$module ./...); done
+	$(ROOMY) $(call test,$(call left,/\/sim / && NR % 2)) & status=0; \
+	  $(ROOMY) $(call test,$(call left,/\/sim / && !(NR % 2))) || status=1; \
 	  wait $$! && exit $$status
 
-test-long: ## Also more seeds, bounds on real time and older releases, and all under -race: before a change to replication is done
-	$(call test,$(SIM) ./cmd/internal/replay)
+# Bounds on memory and allocations are judged only without the race detector.
+test-long: lint-darwin ## Before a release: also more seeds and faults, bounds on real time, the benchmark's tests, mutants, and all under -race
+	$(ROOMY) $(call test,$(PLAIN) $(UNITS))
+	$(ROOMY) $(call test,$(SIM))
+	$(call test,$(BLACKBOX))
 	RAPID_CHECKS=30 $(call test,-race $(SIM) $(UNITS))
 	$(call test,-C $(BENCH) -race ./...)
 	$(call test,-race $(BLACKBOX))
+	env -u DYNARING_TEST_LEVEL $(MAKE) mutants MUTANTS=quick
 
 test-console: ## Only the console, in headless Chromium
 	$(call test,-C cmd/internal/browser ./...)
@@ -91,18 +107,28 @@ test-console: ## Only the console, in headless Chromium
 test-release: dist ## Run the real image, and install, upgrade and remove the real .deb in a fresh Debian: needs root, mmdebstrap and systemd-nspawn
 	DYNARING_TEST_IMAGE=$$(echo '$(CURDIR)'/dist/*_image_$$(go env GOARCH).tar) $(call test,-C $(DIST) ./...)
 
+CORE := ./coordinator ./coordinator/txn ./coordinator/quorum ./replica ./ring/peer
 race: ## The short tests of the core under the race detector
-	$(ROOMY) RAPID_CHECKS=10 $(call test,-race ./coordinator ./coordinator/txn ./coordinator/quorum ./replica ./ring/peer)
+	$(ROOMY) RAPID_CHECKS=10 $(call test,-race $(CORE))
+
+compile: ## Fill Go's cache for make test
+	$(ROOMY) go build ./...
+
+compile-race: ## Fill Go's cache for make race
+	$(ROOMY) go build -race $(CORE)
 
 deps: ## Install the programs that some tests need: with apt-get, npm and micromamba, as far as they are there
 	testdata/install-deps.sh
 
-# Vet compiles all dependencies. Those for macOS never run, so they are not optimized.
-lint: ## gofmt, go vet for this system and for macOS, staticcheck
+# go tool would ignore GOFLAGS, and compile the standard library again for staticcheck.
+lint: ## gofmt, go vet and staticcheck
 	gofmt -d .
-	export $(ROOMY); staticcheck=$$(go tool -n staticcheck); for module in . $(MODULES); do \
-	  (cd $$module; go vet ./...; GOOS=darwin go vet -gcflags='all=-N -l -dwarf=false' ./...; "$$staticcheck" ./...); \
-	done
+	$(ROOMY) go build -o bin/staticcheck honnef.co/go/tools/cmd/staticcheck
+	export $(ROOMY); for module in . $(MODULES); do (cd $$module; go vet ./...; '$(CURDIR)/bin/staticcheck' ./...); done
+
+# Vet compiles all dependencies. Those for macOS never run, so they are not optimized.
+lint-darwin: ## go vet for macOS
+	for module in . $(MODULES); do $(ROOMY) GOOS=darwin go -C $$module vet -gcflags='all=-N -l -dwarf=false' ./...; done
 
 laws: ## Check every property test with new cases, CHECKS (1000) of each
 	RAPID_SEED=0 RAPID_CHECKS=$(or $(CHECKS),1000) go test -vet=off -count=1 -timeout 1h \
@@ -115,7 +141,7 @@ replay: ## Run one seed of the simulation as the same execution every time (SEED
 	@test -n "$(SEED)" || { echo "make replay SEED=n: which seed?"; exit 2; }
 	go run ./cmd/internal/replay -seed $(SEED) -order $(or $(ORDER),0) -orders $(or $(ORDERS),1) -times $(or $(TIMES),2) -log "$(LOG)"
 
-mutants: ## Break the code in known ways, one after the other, and see that a test fails each time (MUTANTS: a part of their names, or rotation)
+mutants: ## Break the code in known ways, one after the other, and see that a test fails each time (MUTANTS: a part of their names, or quick)
 	$(ROOMY) go test -vet=off -count=1 -timeout 2h -v -run '^TestMutants$$' ./cmd/internal/sim -sim.mutants $(or $(MUTANTS),all)
 
 fuzz: ## Random sessions for SESSIONTIME (5m), against three nodes and redis-server; PROGRAMS (100000) random Lua programs; then every fuzz target for FUZZTIME (10s)

@@ -34,6 +34,9 @@ func level() string {
 	return long
 }
 
+// LeftToMedium is the message of a test that [Medium] skips.
+const LeftToMedium = "left to make test-medium"
+
 // shortTests has the names of the tests that have called Short.
 var shortTests sync.Map
 
@@ -49,7 +52,7 @@ func Medium(t testing.TB) {
 		}
 	}
 	if level() == short {
-		t.Skip("left to make test-medium")
+		t.Skip(LeftToMedium)
 	}
 }
 

@@ -1,24 +1,18 @@
 package sim
 
 import (
-	"crypto/sha256"
 	"errors"
 	"flag"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
 
-var simMutants = flag.String("sim.mutants", "", "which of testdata/mutations to try: a substring of their names, all, or rotation")
-
-// perCommit is how many mutations of the rotation are tried for one commit. Each recompiles what its test imports.
-const perCommit = 4
+var simMutants = flag.String("sim.mutants", "", "which of testdata/mutations to try: a substring of their names, all, or quick")
 
 // mutation is a patch that plants one bug. Its header has three lines:
 //
@@ -59,33 +53,29 @@ func mutations(t *testing.T) (root string, all []mutation) {
 	return strings.TrimSpace(string(out)), all
 }
 
-// rotation returns the mutations that testdata/mutations/rotation.txt names.
-func rotation(t *testing.T, all []mutation) (some []mutation) {
+// quickMutations returns the mutations that testdata/mutations/quick.txt names.
+func quickMutations(t *testing.T, all []mutation) (some []mutation) {
 	t.Helper()
-	text, err := os.ReadFile("testdata/mutations/rotation.txt")
+	text, err := os.ReadFile("testdata/mutations/quick.txt")
 	succeed(t, err)
 	for _, name := range strings.Fields(regexp.MustCompile(`#.*`).ReplaceAllString(string(text), "")) {
 		at := slices.IndexFunc(all, func(m mutation) bool { return m.name == name })
 		if at < 0 {
-			t.Fatalf("rotation.txt names %s, which does not exist", name)
+			t.Fatalf("quick.txt names %s, which does not exist", name)
 		}
 		some = append(some, all[at])
 	}
 	return some
 }
 
-// chosenMutations returns those that -sim.mutants asks for. The hash of the commit chooses from the rotation.
-func chosenMutations(t *testing.T, root string, all []mutation) []mutation {
+// chosenMutations returns those that -sim.mutants asks for.
+func chosenMutations(t *testing.T, all []mutation) []mutation {
 	t.Helper()
 	switch *simMutants {
 	case "all":
 		return all
-	case "rotation":
-		commit, err := run(root, "git", "rev-parse", "HEAD")
-		succeed(t, err)
-		some := rotation(t, all)
-		rand.New(rand.NewChaCha8(sha256.Sum256([]byte(commit)))).Shuffle(len(some), reflect.Swapper(some))
-		return some[:perCommit]
+	case "quick":
+		return quickMutations(t, all)
 	}
 	if all = slices.DeleteFunc(all, func(m mutation) bool { return !strings.Contains(m.name, *simMutants) }); len(all) == 0 {
 		t.Fatalf("no mutation has %q in its name", *simMutants)
@@ -93,10 +83,10 @@ func chosenMutations(t *testing.T, root string, all []mutation) []mutation {
 	return all
 }
 
-// TestMutationsApply: all patches still apply to the code, and those of the rotation exist.
+// TestMutationsApply: all patches still apply to the code, and the quick ones exist.
 func TestMutationsApply(t *testing.T) {
 	root, all := mutations(t)
-	rotation(t, all)
+	quickMutations(t, all)
 	for _, m := range all {
 		if out, err := run(root, "git", "apply", "--check", m.path); err != nil {
 			t.Errorf("%s does not apply: %v\n%s", m.name, err, out)
@@ -119,7 +109,7 @@ func TestMutants(t *testing.T) {
 		t.Fatalf("copying the tree: %v\n%s", err, out)
 	}
 	passes := map[string]bool{} // commands that succeed on the unpatched code
-	for _, m := range chosenMutations(t, root, all) {
+	for _, m := range chosenMutations(t, all) {
 		t.Run(m.name, func(t *testing.T) {
 			if !passes[m.caughtBy] {
 				if out, err := run(tree, "sh", "-c", m.caughtBy); err != nil {
@@ -136,7 +126,7 @@ func TestMutants(t *testing.T) {
 				}
 			}()
 			command := m.caughtBy
-			if *simMutants == "rotation" { // no seed fixes Go's scheduler, and CI must not fail by chance
+			if *simMutants == "quick" { // no seed fixes Go's scheduler, and make test-long must not fail by chance
 				command += " -count=10 -failfast"
 			}
 			out, err := run(tree, "sh", "-c", command)

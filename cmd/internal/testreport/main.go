@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"time"
 )
 
 func main() {
@@ -22,11 +23,21 @@ func run(args []string) error {
 	if err != nil {
 		return err
 	}
+	begun := time.Now()
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	if err = report(events, os.Stdout); err != nil {
+	left, err := report(events, os.Stdout)
+	if err != nil {
 		events.Close() // or go test would wait for a reader
 	}
-	return errors.Join(err, cmd.Wait())
+	if err = errors.Join(err, cmd.Wait()); err != nil {
+		return err
+	}
+	busy := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+	fmt.Printf("Building and testing took %.0f s, and %.0f s of processor time.\n", time.Since(begun).Seconds(), busy.Seconds())
+	if file := os.Getenv("TESTREPORT_LEFT"); file != "" {
+		return os.WriteFile(file, []byte(left), 0o644)
+	}
+	return nil
 }

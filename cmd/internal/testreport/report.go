@@ -26,17 +26,18 @@ type test struct {
 }
 
 // report reads events to their end. It copies to out the output of builds, packages, and tests that
-// fail or never end, and then a summary.
-func report(events io.Reader, out io.Writer) error {
+// fail or never end, and then a summary. It returns a line for each test that was left to make test-medium.
+func report(events io.Reader, out io.Writer) (left string, err error) {
 	var running []*test
 	sum := summary{skipped: map[string]int{}}
 	for in := json.NewDecoder(events); ; {
 		var e event
 		if err := in.Decode(&e); errors.Is(err, io.EOF) {
 			sum.print(out)
-			return nil
+			slices.Sort(sum.left)
+			return strings.Join(slices.Compact(sum.left), ""), nil
 		} else if err != nil {
-			return fmt.Errorf("read the output of go test: %w", err)
+			return "", fmt.Errorf("read the output of go test: %w", err)
 		}
 		at := slices.IndexFunc(running, func(t *test) bool { return t.pkg == e.Package && t.name == e.Test })
 		ends := e.Action == "pass" || e.Action == "fail" || e.Action == "skip"
@@ -45,7 +46,9 @@ func report(events io.Reader, out io.Writer) error {
 			running = append(running, &test{pkg: e.Package, name: e.Test})
 		case at >= 0 && (e.Action == "pause" || e.Action == "cont"):
 			running[at].paused = e.Action == "pause"
-		case e.Test == "" && ends: // a panic or a time-out leaves tests without an end
+		case e.Test == "" && ends:
+			sum.packages = append(sum.packages, timing{e.Package, e.Elapsed})
+			// A panic or a time-out leaves tests without an end.
 			running = slices.DeleteFunc(running, func(t *test) bool {
 				if t.pkg == e.Package {
 					fmt.Fprint(out, t.output.String())

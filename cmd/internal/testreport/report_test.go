@@ -26,21 +26,27 @@ func TestReport(t *testing.T) {
 {"Action":"output","Package":"m/a","Test":"TestSkips","Output":"    a_test.go:8: not installed: zsh\n"}
 {"Action":"output","Package":"m/a","Test":"TestSkips","Output":"--- SKIP: TestSkips (0.00s)\n"}
 {"Action":"skip","Package":"m/a","Test":"TestSkips"}
+{"Action":"run","Package":"m/a","Test":"TestMedium/part"}
+{"Action":"output","Package":"m/a","Test":"TestMedium/part","Output":"    a_test.go:9: left to make test-medium\n"}
+{"Action":"skip","Package":"m/a","Test":"TestMedium/part"}
 {"Action":"output","Package":"m/a","Output":"FAIL m/a\n"}
-{"Action":"fail","Package":"m/a"}
+{"Action":"fail","Package":"m/a","Elapsed":63}
 {"Action":"fail","Package":"m/b"}`
 	var out strings.Builder
-	if err := report(strings.NewReader(events), &out); err != nil {
-		t.Fatal(err)
+	if left, err := report(strings.NewReader(events), &out); err != nil || left != "m/a TestMedium\n" {
+		t.Fatalf("%q is left: %v", left, err)
 	}
 	want := `c.go:1: does not compile
 got 1, want 2
 FAIL m/a
 panic: timed out
 
+The slowest packages, in seconds:
+   63.0  m/a
 1 tests and subtests passed. The slowest, in seconds:
     2.5  a TestPasses
 Skipped:
+      1  left to make test-medium
       1  not installed: zsh
 To install the missing programs, run: make deps
 FAILED: a TestFails

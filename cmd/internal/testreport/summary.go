@@ -13,14 +13,16 @@ import (
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
-// slowestShown is how many of the slowest tests a summary names.
-const slowestShown = 10
+// A summary names up to slowestShown packages and tests, if they take at least slowSeconds.
+const slowestShown, slowSeconds = 25, 2
 
 // summary collects the results of tests and subtests.
 type summary struct {
-	passed  []timing
-	failed  []string
-	skipped map[string]int // by reason
+	packages []timing
+	left     []string // lines with a package and one of its top-level tests
+	passed   []timing
+	failed   []string
+	skipped  map[string]int // by reason
 }
 
 type timing struct {
@@ -45,6 +47,9 @@ func (s *summary) add(t *test, end event) {
 			reason = cmp.Or(m[1], name)
 		}
 		s.skipped[reason]++
+		if whole, _, _ := strings.Cut(t.name, "/"); strings.Contains(t.output.String(), testenv.LeftToMedium) {
+			s.left = append(s.left, t.pkg+" "+whole+"\n")
+		}
 	}
 }
 
@@ -59,12 +64,20 @@ func (s *summary) addUnfinished(t *test) {
 	}
 }
 
-func (s *summary) print(out io.Writer) {
-	fmt.Fprintf(out, "\n%d tests and subtests passed. The slowest, in seconds:\n", len(s.passed))
-	slices.SortFunc(s.passed, func(a, b timing) int { return cmp.Compare(b.seconds, a.seconds) })
-	for _, t := range s.passed[:min(slowestShown, len(s.passed))] {
-		fmt.Fprintf(out, "%7.1f  %s\n", t.seconds, t.name)
+func printSlowest(out io.Writer, all []timing) {
+	slices.SortFunc(all, func(a, b timing) int { return cmp.Compare(b.seconds, a.seconds) })
+	for _, t := range all[:min(slowestShown, len(all))] {
+		if t.seconds >= slowSeconds {
+			fmt.Fprintf(out, "%7.1f  %s\n", t.seconds, t.name)
+		}
 	}
+}
+
+func (s *summary) print(out io.Writer) {
+	fmt.Fprintln(out, "\nThe slowest packages, in seconds:")
+	printSlowest(out, s.packages)
+	fmt.Fprintf(out, "%d tests and subtests passed. The slowest, in seconds:\n", len(s.passed))
+	printSlowest(out, s.passed)
 	if len(s.skipped) > 0 {
 		fmt.Fprintln(out, "Skipped:")
 	}
