@@ -216,8 +216,7 @@ func (g *group) setField(c *collection.Changes, p *pending, next *version.Cell) 
 
 // mustSpill reports whether a merge that has turned was into next has made a head too large.
 func (g *group) mustSpill(was *version.Cell, next version.Head) bool {
-	return next.NumFields() > max(g.r.Knobs.HeadFields, was.NumFields()) &&
-		!g.isTxn && g.r.store.Format() >= storage.FormatOutlines
+	return next.NumFields() > max(g.r.Knobs.HeadFields, was.NumFields()) && !g.isTxn
 }
 
 // spillPasts makes the Pasts of the next head of p pending rows, and returns the head without them.

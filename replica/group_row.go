@@ -60,7 +60,7 @@ func (p *pending) highestCounter(a vclock.Actor) uint64 {
 // apart from its outline (storage/long_strings.go). One that an older release has stored in one row gets two.
 func (r *Reader) writeRow(b *storage.Batch, p *pending) {
 	row := p.key.Row
-	mayHaveTwo := rowkey.IsCell(row) && r.store.Format() >= storage.FormatOutlines
+	mayHaveTwo := rowkey.IsCell(row)
 	switch {
 	case p.cell == nil:
 		b.Delete(row)

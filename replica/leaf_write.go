@@ -38,7 +38,7 @@ func (r *Reader) storesBase(key cache.Key, kc *wire.KeyedCell) bool {
 // loadFromBase does what load does, if the base of a replicated write tells what its row holds.
 func (g *group) loadFromBase(key cache.Key, kc *wire.KeyedCell) {
 	at, p := g.findPending(key)
-	if p != nil || g.isTxn || !g.marksAreCovered || !g.r.storesBase(key, kc) {
+	if p != nil || g.isTxn || !g.r.storesBase(key, kc) {
 		return
 	}
 	row, cached := g.r.cache.BeginWrite(key)

@@ -157,29 +157,3 @@ func TestUnreadRowsKeepDotsUnique(t *testing.T) {
 		}
 	})
 }
-
-// TestOlderFormatsReadTheirRows: an older release may have left a mark that neither cell nor floor covers.
-// So its directories take no write unread, until a new incarnation has made all marks obsolete.
-func TestOlderFormatsReadTheirRows(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		k, f := keyOf(1), newForeign(7, 0)
-		g := startRig(t, storage.Options{FS: format2(t)}, Options{CacheBytes: -1})
-		defer g.close()
-		overwrite := func() (reads uint64) {
-			base := baseAt(k, f.cell)
-			f.put(t, "v")
-			return g.readsToReplicate(wire.KeyedCell{Key: k, Cell: f.cell, Base: base})
-		}
-		overwrite()
-		if overwrite() == 0 {
-			t.Errorf("format %d has taken a write unread", g.store.Format())
-		}
-		old := g.store.Actor()
-		if err := g.store.RaiseFormat(storage.Format); err != nil || g.store.Actor().Inc <= old.Inc {
-			t.Fatalf("the new format continues as %v after %v: %v", g.store.Actor(), old, err)
-		}
-		if reads := overwrite(); reads != 0 {
-			t.Errorf("%d reads in the new format", reads)
-		}
-	})
-}

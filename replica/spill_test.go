@@ -34,7 +34,7 @@ func TestSpilledPasts(t *testing.T) {
 					change.Add, change.By = do == 1, 1
 				}
 				var delta version.Mergeable
-				writer.cell, delta, _, _ = writer.cell.Edit(writer.mint(), version.Edit{Kind: version.Hash, Changes: []version.FieldChange{change}, Upgraded: true})
+				writer.cell, delta, _, _ = writer.cell.Edit(writer.mint(), version.Edit{Kind: version.Hash, Changes: []version.FieldChange{change}})
 				deltas = append(deltas, wire.KeyedCell{Key: k, Cell: delta.Cell()})
 			}
 			var want, was *version.Cell

@@ -39,7 +39,7 @@ const (
 // with its lock held.
 func (s *Store) separationPolicy() pebble.ValueSeparationPolicy {
 	p := pebble.ValueSeparationPolicy{
-		Enabled:               s.Format() >= formatBlobs,
+		Enabled:               s.Format() >= formatBlobs, // Open flushes before the format is raised
 		MinimumSize:           s.blobBytes,
 		MaxBlobReferenceDepth: maxBlobDepth,
 		TargetGarbageRatio:    blobGarbage,

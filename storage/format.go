@@ -22,20 +22,16 @@ const (
 
 	formatNoChecksums = 1 // rows have no checksums; refused
 	formatNoHighWater = 2 // rows have no high-water marks; raised when it is opened
-	formatHighWater   = 3 // this and later ones are kept until RaiseFormat, so that a rolling upgrade can be rolled back
+	formatHighWater   = 3 // this and later ones are kept until RaiseFormat
 
 	// FormatLongRows is the format of release 0.9.0, and the first with truncated keys (long_keys.go).
 	FormatLongRows = 4
 
 	formatBlobs = 5 // the first with blob files (blob.go), whose space older programs would not count
 
-	// From FormatCoveredMarks on, each high-water mark of the current incarnation is covered by its row's
+	// From formatCoveredMarks on, each high-water mark of the current incarnation is covered by its row's
 	// cell or by its slot's floor. Older releases do not see to that, so this format begins an incarnation.
-	FormatCoveredMarks = 5
-
-	// FormatOutlines is the first format with rows for values (long_strings.go) and for spilled Pasts,
-	// and with renewals and runs in its cells.
-	FormatOutlines = 6
+	formatCoveredMarks = 5
 
 	// FormatCancelledLeaves is the first format whose membership log may cancel a leave, or rewind
 	// a change of weight. An older program would ignore these events, and compute another ring.
@@ -55,14 +51,13 @@ var harmlessFiles = []string{lockFile, formatFile + tempSuffix, "lost+found"}
 // Format returns the format of the directory.
 func (s *Store) Format() int { return int(s.format.Load()) }
 
-// RaiseFormat durably gives the directory a format, unless it has that or a newer one. Until then
-// the store writes only what a program of the directory's format can read, so that a rolling upgrade
-// can be rolled back. It must not be called concurrently with itself.
+// RaiseFormat durably gives the directory a format, unless it has that or a newer one. Cells must not be
+// written before that, because there are no writers of older formats. It must not be called concurrently with itself.
 func (s *Store) RaiseFormat(format int) error {
 	if format <= s.Format() {
 		return nil
 	}
-	if s.Format() < FormatCoveredMarks && format >= FormatCoveredMarks {
+	if s.Format() < formatCoveredMarks && format >= formatCoveredMarks {
 		if _, err := s.NextIncarnation(); err != nil { // first: a crash may come between the two
 			return err
 		}

@@ -45,6 +45,7 @@ func TestRaiseFormat(t *testing.T) {
 	}
 	wantFormat(t, fs, testDir, formatHighWater)
 	wantFormat(t, fs, "copy", formatHighWater)
+	old := s.Actor()
 	for _, step := range []struct{ raise, want int }{{FormatLongRows, FormatLongRows}, {Format, Format}, {FormatLongRows, Format}} {
 		if err := s.RaiseFormat(step.raise); err != nil {
 			t.Fatal(err)
@@ -54,6 +55,9 @@ func TestRaiseFormat(t *testing.T) {
 			t.Fatalf("raised to %d: format %d, and %d after a crash", step.raise, s.Format(), after.Format())
 		}
 		want(t, after, "k", "v")
+	}
+	if s.Actor().Inc <= old.Inc { // an older release may have left a high-water mark that neither cell nor floor covers
+		t.Errorf("the new format continues as %v after %v", s.Actor(), old)
 	}
 }
 

@@ -28,7 +28,14 @@ var someRow = rapid.Custom(func(t *rapid.T) []byte {
 	return longRowOf(rapid.SampledFrom([]string{"a", "\xff"}).Draw(t, "fill"), maxPlace-rapid.IntRange(0, 1).Draw(t, "less"), ending)
 })
 
-// Long rows behave like other rows, even while the format is being raised.
+// setUntruncated sets a row as format 3 has stored it.
+func setUntruncated(b *Batch, row, value []byte) {
+	stored := make([]byte, len(value)+checksumBytes)
+	encodeValue(stored, row, value, nil)
+	_ = b.p.Set(row, stored, nil)
+}
+
+// Long rows behave like other rows, even among those of format 3.
 func TestLongRowsAreLikeOthers(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
@@ -36,11 +43,10 @@ func TestLongRowsAreLikeOthers(t *testing.T) {
 		s, model := openPrevious(t, vfs.NewMem()), map[string]string{}
 		defer closeStore(t, s)
 		raiseAt := rapid.IntRange(0, 8).Draw(rt, "raised at")
+		set := setUntruncated
 		for step := range 16 {
 			if step == raiseAt {
-				if err := s.RaiseFormat(FormatLongRows); err != nil {
-					rt.Fatal(err)
-				}
+				set = (*Batch).Set
 			}
 			b, r := s.NewBatch(), someRow.Draw(rt, "row")
 			if rapid.IntRange(0, 3).Draw(rt, "change") == 0 {
@@ -48,7 +54,7 @@ func TestLongRowsAreLikeOthers(t *testing.T) {
 				delete(model, string(r))
 			} else {
 				model[string(r)] = strings.Repeat("v", step)
-				b.Set(r, []byte(model[string(r)]))
+				set(b, r, []byte(model[string(r)]))
 			}
 			err := s.Write(b)
 			got, readErr := s.Get(r)
@@ -95,26 +101,23 @@ func fieldKeys(t *testing.T, s *Store) (keys [][]byte) {
 	return keys
 }
 
-// Format 3 has the untruncated keys that older programs look for. Format 4 has truncated ones.
+// A write replaces the untruncated key of format 3 by a truncated one.
 func TestLongRowsHaveShortKeys(t *testing.T) {
 	t.Parallel()
 	s, long := openPrevious(t, vfs.NewMem()), longRowOf("a", 1<<20, "")
 	defer closeStore(t, s)
-	set := func() [][]byte {
+	write := func(set func(b *Batch, row, value []byte)) [][]byte {
 		b := s.NewBatch()
-		b.Set(long, []byte("v"))
+		set(b, long, []byte("v"))
 		if err := s.Write(b); err != nil {
 			t.Fatal(err)
 		}
 		return fieldKeys(t, s)
 	}
-	if keys := set(); len(keys) != 1 || !bytes.Equal(keys[0], long) {
+	if keys := write(setUntruncated); len(keys) != 1 || !bytes.Equal(keys[0], long) {
 		t.Fatalf("in format 3 the row is not its own key, among %d", len(keys))
 	}
-	if err := s.RaiseFormat(FormatLongRows); err != nil {
-		t.Fatal(err)
-	}
-	keys := set()
+	keys := write((*Batch).Set)
 	if len(keys) != 1 || len(keys[0]) > maxPlace+64 {
 		t.Fatalf("%d keys, the first of %d bytes", len(keys), len(keys[0]))
 	}

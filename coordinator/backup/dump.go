@@ -115,9 +115,6 @@ func (d *Dump) writtenAt() time.Time {
 
 // remember stores what a restart must know. A failure costs only that: the next save stores it anew.
 func (d *Dump) remember(key string, value []byte) {
-	if d.opts.Store.Format() < formatWarnings {
-		return
-	}
 	if err := d.opts.Store.PutMeta(key, value); err != nil {
 		d.opts.Logger.Debug("cannot store the state of the dump file", "err", err)
 	}

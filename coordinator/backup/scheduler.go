@@ -30,8 +30,6 @@ const (
 	maxReason = 1 << 10
 
 	recordKey = "backups"
-	// formatWarnings is the first format of a data directory that has a policy.Review, and staleKey.
-	formatWarnings = 5
 )
 
 var (
@@ -44,7 +42,6 @@ var (
 type Store interface {
 	GetMeta(key string) ([]byte, error)
 	PutMeta(key string, value []byte) error
-	Format() int
 }
 
 // Options configure a Scheduler.
@@ -353,9 +350,6 @@ func (s *Scheduler) saveRecord() bool {
 		return false
 	}
 	r.Cluster = s.clusterID()
-	if s.opts.Store.Format() < formatWarnings {
-		r.History.Last.Review = policy.Review{}
-	}
 	encoded, err := json.Marshal(r)
 	if err == nil {
 		err = s.opts.Store.PutMeta(recordKey, encoded)

@@ -36,12 +36,11 @@ import (
 // written last. Without it all other rows are void, and Open builds the leaves by reading the
 // cells. So does a release that finds another leavesFormat, which keeps a rollback possible.
 //
-// A data directory that is opened in a format before formatAllDBs stores the key counts of
+// A data directory from before format 5 has the key counts of
 // database 0 only, under the mark leavesOfMainDB. Open then counts the keys of the other databases.
 const (
 	leavesFormat   = 5 // raised with any change of what leaves are made of
 	leavesOfMainDB = 4
-	formatAllDBs   = 5 // of the data directory
 
 	leavesBytes = LeavesPerSlot*8 + 4 + 4 + 4 + 4 + 8 + 8 + 4
 	othersBytes = 4
@@ -71,7 +70,6 @@ type journal struct {
 	bytes  atomic.Int64  // journalled since the last checkpoint
 	due    chan struct{} // holds a token while a checkpoint is due
 	marked atomic.Bool   // the mark is in the store
-	allDBs bool          // the key counts of all databases are stored
 }
 
 // grow counts what a lane has journalled, and requests a checkpoint if it is too much.
@@ -79,14 +77,6 @@ func (j *journal) grow(n int) {
 	if j.bytes.Add(int64(n)) >= journalLimit {
 		wakeup.Signal(j.due)
 	}
-}
-
-// mark returns the format in which the leaves are stored.
-func (j *journal) mark() byte {
-	if j.allDBs {
-		return leavesFormat
-	}
-	return leavesOfMainDB
 }
 
 func appendKeys(dst []byte, s KeySummary) []byte {
@@ -118,7 +108,7 @@ func readDatabase(r *codec.Reader) dbKeys {
 	return d
 }
 
-func appendSummary(dst []byte, summary *Summary, allDBs bool) []byte {
+func appendSummary(dst []byte, summary *Summary) []byte {
 	for _, h := range summary.Hash {
 		dst = binary.LittleEndian.AppendUint64(dst, h)
 	}
@@ -135,7 +125,7 @@ func appendSummary(dst []byte, summary *Summary, allDBs bool) []byte {
 	}
 	dst = binary.LittleEndian.AppendUint32(dst, summary.OtherDBs)
 	for _, db := range slices.Sorted(maps.Keys(summary.Keys)) {
-		if db > 0 && allDBs {
+		if db > 0 {
 			dst = appendKeys(append(dst, db), summary.Keys[db])
 		}
 	}
@@ -172,7 +162,7 @@ func decodeSummary(b []byte) (summary Summary, err error) {
 }
 
 // appendChange appends the entries of a change of s.
-func appendChange(dst []byte, n *slotChange, s *slotCounts, allDBs bool) []byte {
+func appendChange(dst []byte, n *slotChange, s *slotCounts) []byte {
 	flags := uint16(0)
 	if n.Cells != s.cells.Load() || n.Collectable != s.collectable.Load() || n.OtherDBs != s.others.Load() {
 		flags = entryCounts
@@ -182,7 +172,7 @@ func appendChange(dst []byte, n *slotChange, s *slotCounts, allDBs bool) []byte 
 	for i := range n.keys {
 		if n.keys[i].of.db == 0 {
 			flags, main = flags|entryKeys, n.keys[i].stored
-		} else if allDBs {
+		} else {
 			dbs++
 		}
 	}
@@ -316,7 +306,7 @@ func (k *Maintainer) saveLeaves() (slots []uint16, err error) {
 		s.unsaved.Store(false) // first: later changes are for the next checkpoint
 		slots = append(slots, uint16(i))
 		summary := k.Summary(uint16(i))
-		row, value = rowkey.AppendLeaves(row[:0], uint16(i)), appendSummary(value[:0], &summary, k.journal.allDBs)
+		row, value = rowkey.AppendLeaves(row[:0], uint16(i)), appendSummary(value[:0], &summary)
 		b.Set(row, value)
 		if b.Size() >= checkpointBatch {
 			if err := k.o.Store.Write(b); err != nil {
@@ -339,7 +329,7 @@ func (k *Maintainer) truncateJournal(upTo []uint64) error {
 	}
 	_, end := rowkey.JournalRows()
 	b.DeleteRange(rowkey.AppendJournal(nil, uint16(len(upTo)), 0), end)
-	b.Set(rowkey.AppendLeavesMark(nil), []byte{k.journal.mark()})
+	b.Set(rowkey.AppendLeavesMark(nil), []byte{leavesFormat})
 	return k.o.Store.Write(b)
 }
 

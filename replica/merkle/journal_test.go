@@ -3,7 +3,6 @@ package merkle
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"sync"
@@ -93,45 +92,28 @@ func TestLeavesAreBuiltOnce(t *testing.T) {
 	g.close()
 }
 
-// A data directory of an older format holds only what the previous release reads, and its other
-// databases are counted at each start. Once it has the new format, their counts are stored.
+// The leaves of an older format lack the counts of other databases. The first start counts and stores them.
 func TestOtherDatabasesOfAnOlderFormat(t *testing.T) {
 	t.Parallel()
-	fs := vfs.NewMem()
-	must(t, fs.MkdirAll("data", 0o700))
-	f, err := fs.Create("data/DYNARING", vfs.WriteCategoryUnspecified)
-	must(t, err)
-	_, err = fmt.Fprintf(f, "dynaring data directory, format %d\n", formatAllDBs-1)
-	must(t, errors.Join(err, f.Close()))
-	for round, want := range []byte{leavesOfMainDB, leavesOfMainDB, leavesFormat, leavesFormat} {
-		g := start(t, storage.Options{FS: fs}, 1)
-		for i := range 40 {
-			if i == 20 {
-				must(t, g.checkpoint())
-			}
-			must(t, g.write(lasting(place{slot: uint16(i % 3), db: uint8(i % 4), key: 100*round + i})))
+	o, markRow := storage.Options{FS: vfs.NewMem()}, rowkey.AppendLeavesMark(nil)
+	g := start(t, o, 1)
+	for i := range 40 {
+		must(t, g.write(lasting(place{slot: uint16(i % 3), db: uint8(i % 4), key: i})))
+	}
+	must(t, g.checkpoint())
+	b := g.store.NewBatch()
+	for slot := range uint16(3) {
+		b.Set(rowkey.AppendLeaves(nil, slot), appendSummary(nil, new(g.Summary(slot)))[:leavesBytes+othersBytes])
+	}
+	b.Set(markRow, []byte{leavesOfMainDB})
+	must(t, g.store.Write(b))
+	g.close()
+	for range 2 {
+		g = start(t, o, 1)
+		if mark, err := g.store.Get(markRow); err != nil || mark[0] != leavesFormat {
+			t.Errorf("the mark is %v, %v", mark, err)
 		}
-		must(t, g.write(write{at: place{slot: 1, db: 1, key: 1}}))
-		var mark byte
-		stored := false // counts of other databases
-		from, _ := rowkey.JournalRows()
-		_, to := rowkey.LeavesRows()
-		must(t, g.store.Scan(t.Context(), from, to, 0, func(row, value []byte, _ error) (bool, error) {
-			if _, isMark, err := rowkey.ParseLeaves(row); err != nil {
-				return true, decodeEntries(value, func(e leafEntry) { stored = stored || len(e.keys) > 0 && e.keys[0].db > 0 })
-			} else if isMark {
-				mark = value[0]
-			}
-			stored = stored || len(value) > leavesBytes+othersBytes
-			return true, nil
-		}))
-		if mark != want || stored != (want == leavesFormat) {
-			t.Errorf("start %d: mark %d, counts of other databases are stored: %v", round, mark, stored)
-		}
-		if round == 1 {
-			must(t, g.store.RaiseFormat(formatAllDBs))
-		}
-		g.close()
+		g.close() // it checks the counts
 	}
 }
 
@@ -337,7 +319,7 @@ func TestEntriesRoundTrip(t *testing.T) {
 		}
 		got := slotChange{slot: n.slot}
 		counted := false
-		err := decodeEntries(appendChange(nil, &n, &kept, true), func(e leafEntry) {
+		err := decodeEntries(appendChange(nil, &n, &kept), func(e leafEntry) {
 			if e.slot != n.slot || e.hash != n.Hash[e.leaf] {
 				t.Fatalf("%+v of %+v", e, n)
 			}
@@ -366,12 +348,12 @@ func TestEntriesRoundTrip(t *testing.T) {
 func FuzzJournal(f *testing.F) {
 	n := slotChange{slot: 12182, mask: 1<<3 | 1<<15}
 	n.Hash[3], n.Hash[15], n.Cells = 1<<47, 7, 300
-	f.Add(appendChange(nil, &n, &slotCounts{}, true))
-	f.Add(appendSummary(nil, &n.Summary, true))
+	f.Add(appendChange(nil, &n, &slotCounts{}))
+	f.Add(appendSummary(nil, &n.Summary))
 	n.OtherDBs, n.Keys = 5, map[uint8]KeySummary{3: {Keys: 5}}
 	n.keys = []keysChange{{of: &slotKeys{db: 3}, stored: n.Keys[3]}}
-	f.Add(appendChange(nil, &n, &slotCounts{}, true))
-	f.Add(appendSummary(nil, &n.Summary, true))
+	f.Add(appendChange(nil, &n, &slotCounts{}))
+	f.Add(appendSummary(nil, &n.Summary))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		err := decodeEntries(b, func(e leafEntry) {
 			if e.slot >= storage.Slots || e.leaf < 0 || e.leaf >= LeavesPerSlot || e.hash>>hashBits != 0 {
@@ -388,7 +370,7 @@ func FuzzJournal(f *testing.F) {
 			}
 			return
 		}
-		encoded := appendSummary(nil, &sums, true)
+		encoded := appendSummary(nil, &sums)
 		if again, err := decodeSummary(encoded); err != nil || !again.Equal(sums) || !bytes.Equal(encoded[:leavesBytes], b[:leavesBytes]) {
 			t.Fatalf("%x", b)
 		}

@@ -37,7 +37,6 @@ type Maintainer struct {
 // it builds the tree from the cells.
 func Open(ctx context.Context, o Options) (*Maintainer, error) {
 	k := &Maintainer{Tree: &Tree{began: time.Now()}, o: o, journal: journal{due: make(chan struct{}, 1)}}
-	k.journal.allDBs = o.Store.Format() >= formatAllDBs
 	k.data.toggled = make(chan struct{}, 1)
 	for lane := range o.Lanes {
 		k.writers = append(k.writers, &Writer{tree: k.Tree, journal: &k.journal, lane: uint16(lane)})
@@ -86,7 +85,7 @@ func (k *Maintainer) load(ctx context.Context) error {
 			return err
 		}
 	}
-	current := bad == nil && mark == k.journal.mark()
+	current := bad == nil && mark == leavesFormat
 	k.journal.marked.Store(current)
 	for _, w := range k.writers {
 		w.next = next

@@ -175,7 +175,7 @@ func (w *Writer) Row() (row, value []byte) {
 	w.resolve()
 	w.entry = w.entry[:0]
 	for i := range w.list {
-		w.entry = appendChange(w.entry, &w.list[i], &w.tree.slots[w.list[i].slot], w.journal.allDBs)
+		w.entry = appendChange(w.entry, &w.list[i], &w.tree.slots[w.list[i].slot])
 	}
 	w.row = rowkey.AppendJournal(w.row[:0], w.lane, w.next)
 	return w.row, w.entry

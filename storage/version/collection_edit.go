@@ -26,8 +26,6 @@ type Edit struct {
 
 	// Rule is that of the values which the edit sets: LastWriter, Greater or Less.
 	Rule Rule
-	// Upgraded says that all nodes can store runs, renewals and rules.
-	Upgraded bool
 	// ExpiryIsFinal says that no other replica has extended an expiry, so what has expired can go.
 	ExpiryIsFinal bool
 	// IgnoresExpiry has the edit run as if nothing had expired yet, so that it can fill a collection which
@@ -43,12 +41,6 @@ func (e *Edit) ChangesOnlyExpiry() bool {
 
 func (e *Edit) onlyRemoves() bool {
 	return !slices.ContainsFunc(e.Changes, func(c FieldChange) bool { return !c.Removes() })
-}
-
-// DependsOnUpgrade reports whether Upgraded makes a difference to the edit of a cell.
-func (e *Edit) DependsOnUpgrade(c *Cell) bool {
-	return e.Rule != LastWriter || c.IsCollection() && (c.counters > 0 || c.hasExpiry()) ||
-		e.OnlyExpired || e.ChangesOnlyExpiry() || slices.ContainsFunc(e.Changes, func(c FieldChange) bool { return c.Add || c.KeepValue })
 }
 
 // changesBy returns the changes that are not skipped for an actor.

@@ -2,6 +2,7 @@ package version
 
 import (
 	"bytes"
+	"cmp"
 	"reflect"
 	"slices"
 	"testing"
@@ -77,8 +78,10 @@ func TestFastMerges(t *testing.T) {
 				}
 				e.Changes = append(e.Changes, change)
 			}
-			e.Upgraded = rapid.Bool().Draw(t, "upgraded")
 			if _, delta, _, err := (*r).Edit(m, e); err == nil {
+				if len(e.Changes) > 0 && one("format 5", 3) == 0 {
+					delta.cell = cmp.Or(format5Delta(*r, m, e.Changes[0]), delta.cell)
+				}
 				for i := range replicas {
 					if i == at || one("lost", 8) > 0 {
 						replicas[i] = try(replicas[i], delta.Cell())
@@ -127,7 +130,6 @@ func TestOnlyField(t *testing.T) {
 			change := FieldChange{Name: []byte(someFields[one("field", 12)/11]), Value: bytes.Repeat([]byte{byte(i)}, one("length", maxFullStateBytes))}
 			e := Edit{Kind: Hash, Expires: one("expires", 12) == 0, Expiry: 100, Changes: []FieldChange{change}}
 			was := replicas[at]
-			e.Upgraded = rapid.Bool().Draw(t, "upgraded")
 			next, delta, _, err := was.Edit(Mint{Actor: actorOf(at), Time: hlc.Timestamp(i + 1), Now: 1}, e)
 			if err != nil {
 				t.Fatal(err)

@@ -63,7 +63,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next *Cell, delta Mergeable, dot vclock.Dot
 	if write {
 		if e.Expires && e.Expiry == 0 { // after a PERSIST, writers expect no expiry
 			gen.Former = 0
-		} else if e.Upgraded {
+		} else {
 			gen.Former = latestEnd(c.expiry())
 		}
 		f := set(namedField(expiryName), &v, gen.value())
@@ -74,7 +74,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next *Cell, delta Mergeable, dot vclock.Dot
 	for i := range e.Changes {
 		changes = append(changes, c.changeField(&e, &e.Changes[i], &v, observed, visibility{gen.Begin, m.Now}, partial))
 	}
-	if alive && e.Upgraded && e.ChangesOnlyExpiry() {
+	if alive && e.ChangesOnlyExpiry() {
 		v.Time, v.Renewed = c.newest().Time, m.Time // so that a concurrent write of another kind wins
 	}
 	slices.SortFunc(changes, func(f, g Field) int { return compareFields(&f, &g) })
@@ -130,26 +130,19 @@ func (c *Cell) changeField(e *Edit, change *FieldChange, v *Version, observed vc
 	exists := partial && had.isVisible(s)
 	switch f.Past = past; {
 	case change.Add:
-		return had.increment(v, change.By, s, past, exists, e.Upgraded)
+		return had.increment(v, change.By, s, past, exists)
 	case change.Resend && partial:
 		f.Live, f.Contributions = had.Live, had.Contributions
-	case change.KeepValue && exists && e.Upgraded:
-		f.Live = had.renewals(v.Dot, change.expiry(), s)
 	case change.KeepValue && exists:
-		f.Live = []FieldVersion{had.withExpiry(v.Dot, change.expiry(), s)}
+		f.Live = had.renewals(v.Dot, change.expiry(), s)
 	case change.KeepValue && partial:
 		return had.expiredRemoval(e, v, past, s)
 	case change.Value != nil:
-		value := FieldVersion{Dot: v.Dot, Time: v.Time, Value: change.Value, Expiry: change.expiry()}
+		value := FieldVersion{Dot: v.Dot, Time: v.Time, Value: change.Value, Expiry: change.expiry(), extra: ruleExtras[e.Rule]}
 		if change.KeepExpiry && exists {
 			value.Expiry = had.expiry(s.begin)
 		}
-		if e.Upgraded {
-			value.extra = ruleExtras[e.Rule]
-			return had.reset(v, past, seen, value)
-		}
-		value.Seen = seen
-		f.Live = []FieldVersion{value}
+		return had.reset(v, past, seen, value)
 	default:
 		return had.removal(v, past, seen)
 	}
@@ -160,7 +153,7 @@ func (c *Cell) changeField(e *Edit, change *FieldChange, v *Version, observed vc
 // expiredRemoval is [Field.removal] for a field that has expired.
 func (f *Field) expiredRemoval(e *Edit, v *Version, past vclock.DotSet, s visibility) Field {
 	delta := f.removal(v, past, f.seen())
-	if e.Upgraded && !e.ExpiryIsFinal {
+	if !e.ExpiryIsFinal {
 		delta.addVersions(f.renewals(v.Dot, 0, s))
 	}
 	return delta

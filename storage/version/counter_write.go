@@ -25,6 +25,7 @@ func (c *Cell) Increment(m Mint, by int64) (next *Cell, delta Mergeable, number 
 	var made Mergeable
 	was := c
 	if w, needed := c.baseOfIncrement(m, s, ok); needed {
+		m.Rule = Initial
 		next, d, _, err := c.Put(m, w)
 		if err != nil {
 			return nil, Mergeable{}, 0, err
@@ -37,7 +38,7 @@ func (c *Cell) Increment(m Mint, by int64) (next *Cell, delta Mergeable, number 
 	own := c.nextContribution(m, by, s.Version.Dot, was)
 	if own.Expiry, own.Renewed = 0, s.Version.Renewed; own.Renewed != 0 && !s.Version.Dead(m.Now) {
 		own.Expiry = s.Version.Expiry
-	} else if m.Rule == Initial && s.Version.Expiry != 0 {
+	} else if s.Version.Expiry != 0 {
 		own.Expiry, own.Renewed = s.Version.Expiry, s.Version.Time
 	}
 	if made.cell != nil {
@@ -54,8 +55,6 @@ func (c *Cell) baseOfIncrement(m Mint, s Sibling, exists bool) (w Write, needed 
 	switch {
 	case !exists:
 		return Write{Value: s.Value}, true
-	case m.Rule != Initial: // beside older nodes, the number so far replaces the dead siblings
-		return Write{Value: s.Value, Expiry: c.ExpiryOf(s, m.Now)}, c.hasDeadSibling(m.Now)
 	case !s.Version.Dead(m.Now):
 		return w, false
 	}
@@ -71,20 +70,14 @@ func (c *Cell) baseOfIncrement(m Mint, s Sibling, exists bool) (w Write, needed 
 	return Write{Value: []byte("0"), Expiry: c.ExpiryOf(s, m.Now), Context: &x}, true
 }
 
-// hasDeadSibling reports whether the cell has increments and several versions, of which one is
-// dead.
-func (c *Cell) hasDeadSibling(now int64) bool {
-	return len(c.Contributions) > 0 && len(c.Versions) > 1 && slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Dead(now) && !v.isBareRenewal() })
-}
-
 // wasReset reports whether the writer of a version that is dead now had seen all of a contribution, or whether
-// it has expired. But an older node may have extended the expiry with a version of its own, which needs the sum.
+// it has expired.
 func (c *Cell) wasReset(t *Contribution, m Mint) bool {
 	if c == nil {
 		return false
 	}
 	hasDeleted := func(v Version) bool { return v.Dead(m.Now) && findSeen(v.Seen, t.Actor).Count >= t.Count }
-	return m.Rule == Initial && c.hasContributionExpired(t, c.newest(), m.Now) || slices.ContainsFunc(c.Versions, hasDeleted)
+	return c.hasContributionExpired(t, c.newest(), m.Now) || slices.ContainsFunc(c.Versions, hasDeleted)
 }
 
 // nextContribution returns m.Actor's contribution after one more increment, applied on base.

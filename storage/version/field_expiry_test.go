@@ -133,13 +133,16 @@ func TestFieldExpiryWithoutConcurrency(t *testing.T) {
 				if do >= 3 {
 					change = drawChange(t, name, "100", w.now)
 				}
-				c, delta = mustEdit(t, c, m, Edit{Kind: Hash, Changes: []FieldChange{change}, Upgraded: w.upgraded, ExpiryIsFinal: do%2 == 0})
+				if delta = format5Delta(c, m, change); delta != nil && !w.upgraded {
+					c = mergeAny(c, delta)
+				} else {
+					c, delta = mustEdit(t, c, m, Edit{Kind: Hash, Changes: []FieldChange{change}, ExpiryIsFinal: do%2 == 0})
+				}
 				want.apply(change)
 			case do < 12:
 				w.now += 4_000
 			case do == 12:
 				removal := expiredRemoval(c, w.now)
-				removal.Upgraded = w.upgraded
 				c, delta = mustEdit(t, c, m, removal)
 				if left := slices.Collect(c.ExpiredFields(w.now)); len(left) > 0 {
 					t.Fatalf("%q have expired, and were not removed", left)
@@ -148,7 +151,7 @@ func TestFieldExpiryWithoutConcurrency(t *testing.T) {
 				c = mergeAny(c, sent[w.one("message", len(sent))])
 			case do == 14 && len(want.fields) > 0:
 				want.expiry = drawExpiry(t, w.now)
-				c, delta = mustEdit(t, c, m, Edit{Kind: Hash, Expires: true, Expiry: want.expiry, Upgraded: w.upgraded})
+				c, delta = mustEdit(t, c, m, Edit{Kind: Hash, Expires: true, Expiry: want.expiry})
 			case do == 15:
 				c, delta, _, _ = asCells(c.Put(m, Write{Tombstone: true}))
 				clear(want.fields)

@@ -36,7 +36,7 @@ func (w *runWorld) cells() []*Cell {
 
 func (w *runWorld) edit(i int, m Mint, e Edit, effects ...countEffect) {
 	r := &w.owners[i]
-	e.Kind, e.Upgraded = Hash, true
+	e.Kind = Hash
 	next, delta, dot, err := r.cell.Edit(m, e)
 	if err != nil || delta.Cell() == nil {
 		return
@@ -130,7 +130,7 @@ func sweepAll(t *testing.T, c *Cell, now int64) *Cell {
 // A string keeps that until it is quiet: it gets no further fields.
 func TestRemovedRunsLeaveNothing(t *testing.T) {
 	t.Parallel()
-	counted := editedBy(t, nil, 0, 1, Edit{Changes: []FieldChange{adds("n", 1), adds("m", 1)}, Upgraded: true})
+	counted := editedBy(t, nil, 0, 1, Edit{Changes: []FieldChange{adds("n", 1), adds("m", 1)}})
 	for remover := range 2 {
 		m := Mint{Actor: actorOf(remover), Time: hlc.TimestampAt(2), Now: 2}
 		put := func(w Write) *Cell {
@@ -158,11 +158,12 @@ func TestRemovedRunsLeaveNothing(t *testing.T) {
 // still have it.
 func TestSweepSparesOldCounters(t *testing.T) {
 	t.Parallel()
-	c := editedBy(t, nil, 0, 1, Edit{Changes: []FieldChange{adds("n", 5), adds("m", 1)}})
-	removal := Edit{Changes: []FieldChange{{Name: []byte("n")}}, Upgraded: true}
+	c := editedBy(t, nil, 0, 1, Edit{Changes: []FieldChange{adds("m", 1)}})
+	c = mergeAny(c, format5Delta(c, mintAt(0, 1), adds("n", 5)))
+	removal := Edit{Changes: []FieldChange{{Name: []byte("n")}}}
 	other := editedBy(t, c, 0, 2, removal)
 	c = sweepAll(t, other.WithoutDead(3), 3)
-	c = editedBy(t, c, 0, 4, Edit{Changes: []FieldChange{adds("n", 1)}, Upgraded: true})
+	c = editedBy(t, c, 0, 4, Edit{Changes: []FieldChange{adds("n", 1)}})
 	c = sweepAll(t, editedBy(t, c, 0, 5, removal), 6)
 	if got := valueAt(mergeAny(c, other), "n", 7); got != "" {
 		t.Errorf("the counter is back, with %s", got)
@@ -178,7 +179,7 @@ func TestExpiredFieldsAreForgotten(t *testing.T) {
 			now, name := (1+minute)*60_000, fmt.Sprint(minute)
 			c = editedBy(t, c, 0, now, Edit{
 				Changes: []FieldChange{adds(name, 1), {Name: []byte("f" + name), Value: []byte("x")}},
-				Expires: true, Expiry: now + 30_000, Upgraded: true, ExpiryIsFinal: isFinal,
+				Expires: true, Expiry: now + 30_000, ExpiryIsFinal: isFinal,
 			})
 			if !isFinal {
 				c = sweepAll(t, c, now)

@@ -49,13 +49,13 @@ func set(f Field, v *Version, value []byte) Field {
 }
 
 // increment returns the delta of the write v, which adds by to the field. exists says that the field holds
-// a number; past is what it has observed. With mayRun, a new contribution may be a run.
-func (f *Field) increment(v *Version, by int64, s visibility, past vclock.DotSet, exists, mayRun bool) Field {
+// a number; past is what it has observed.
+func (f *Field) increment(v *Version, by int64, s visibility, past vclock.DotSet, exists bool) Field {
 	delta, base := f.blank(), f.newest(s)
-	fresh := FieldContribution{Actor: v.Dot.Actor, From: v.Dot.Counter - 1, Run: mayRun && !f.isOldCounter()}
-	own, resets := fresh, mayRun && !exists
+	fresh := FieldContribution{Actor: v.Dot.Actor, From: v.Dot.Counter - 1, Run: !f.isOldCounter()}
+	own := fresh
 	for _, t := range f.Contributions {
-		if t.Actor != own.Actor || resets {
+		if t.Actor != own.Actor || !exists {
 			continue
 		}
 		if own = t; !s.counts(&t, f, base) {
@@ -67,13 +67,10 @@ func (f *Field) increment(v *Version, by int64, s visibility, past vclock.DotSet
 		own.Expiry = f.expiry(s.begin)
 	}
 	switch delta.Contributions = []FieldContribution{own}; {
-	case resets:
+	case !exists:
 		zero := f.reset(v, past, f.seen(), FieldVersion{Dot: v.Dot, Time: v.Time, Value: []byte{'0'}, extra: ruleExtras[Initial]})
 		delta.Live, delta.Past = zero.Live, past
 		return delta
-	case !exists:
-		delta = set(delta, v, []byte{'0'})
-		delta.Live[0].Seen, delta.Past = f.seen(), past
 	case own.Run: // whoever removes it must have observed its earlier states
 		delta.Live, delta.Past = f.Live, past
 	}
@@ -184,7 +181,7 @@ func (f *Field) renewals(dot vclock.Dot, expiry int64, s visibility) []FieldVers
 	return next.Live
 }
 
-// withExpiry returns a version with what the field shows, and no origin, which older nodes can store. It keeps
+// withExpiry returns a version with what the field shows, and no origin. It keeps
 // the timestamp of the value, so that it wins against no write which the value would have lost to.
 func (f *Field) withExpiry(dot vclock.Dot, expiry int64, s visibility) FieldVersion {
 	next := FieldVersion{Dot: dot, Seen: f.seen(), Expiry: expiry}

@@ -12,7 +12,7 @@ import (
 func drawWrite(t *rapid.T, c *Cell, m Mint) (delta Mergeable) {
 	name := []byte(rapid.SampledFrom(someFields).Draw(t, "name"))
 	value := make([]byte, rapid.SampledFrom([]int{1, maxFullStateBytes}).Draw(t, "length"))
-	e := Edit{Kind: Hash, Upgraded: true}
+	e := Edit{Kind: Hash}
 	switch s, exists := c.Winner(m.Now); rapid.IntRange(0, 11).Draw(t, "write") {
 	case 0:
 		_, delta, _, _ = c.Put(m, Write{Value: []byte("7"), Expiry: drawExpiry(t, m.Now)})

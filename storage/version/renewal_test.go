@@ -135,7 +135,6 @@ func TestExpiryOfHashYieldsToString(t *testing.T) {
 	hash := editedBy(t, nil, 0, 1, Edit{Changes: []FieldChange{{Name: []byte("f"), Value: []byte("x")}}})
 	replaced, _, _, _ := hash.Put(mintAt(1, 2), Write{Value: []byte("s")})
 	for _, e := range []Edit{{Expires: true, Expiry: 500}, {Changes: []FieldChange{{Name: []byte("f"), KeepValue: true, Expiry: 500}}}} {
-		e.Upgraded = true
 		if s, _ := mergeAny(editedBy(t, hash, 0, 3, e), replaced).Winner(600); string(s.Value) != "s" {
 			t.Errorf("after %+v, the string is %q", e, s.Value)
 		}
@@ -164,7 +163,7 @@ func TestRenewalsOfFields(t *testing.T) {
 			i := w.one("at", len(replicas))
 			r, m, sent := replicas[i], w.mint(i), replicas[i]
 			change := drawChange(t, "f", strconv.Itoa(step), w.now)
-			e := Edit{Kind: Hash, Changes: []FieldChange{change}, Upgraded: true}
+			e := Edit{Kind: Hash, Changes: []FieldChange{change}}
 			switch do := w.one("do", 10); {
 			case do < 4 && !change.KeepValue:
 				r, sent = r.with(t, m, e, current(r.writes).model(change, m))
@@ -202,15 +201,9 @@ func TestRenewalsOfFields(t *testing.T) {
 	})
 }
 
-func upgradedMintAt(actor int, now int64) Mint {
-	m := mintAt(actor, now)
-	m.Rule = Initial
-	return m
-}
-
 // limit is INCR and PEXPIRE 100 by an actor.
 func limit(c *Cell, actor int, now int64) *Cell {
-	c, _, _, _ = c.Increment(upgradedMintAt(actor, now), 1)
+	c, _, _, _ = c.Increment(mintAt(actor, now), 1)
 	c, _, _, _ = c.Renew(mintAt(actor, now), now+100, false)
 	return c
 }
@@ -234,7 +227,7 @@ func TestIncrementsThatSurviveDeleteKeepTheirExpiry(t *testing.T) {
 	if s, _ := c.Winner(4); err != nil || string(s.Value) != "1" || c.ExpiryOf(s, 4) != 103 || !c.HasDead(103) {
 		t.Fatalf("%v: the counter is %q until %d", err, s.Value, c.End())
 	}
-	if c, _, n, _ := c.Increment(upgradedMintAt(1, 5), 1); n != 2 || c.End() != 103 {
+	if c, _, n, _ := c.Increment(mintAt(1, 5), 1); n != 2 || c.End() != 103 {
 		t.Errorf("after another increment, it is %d until %d", n, c.End())
 	}
 }
@@ -246,7 +239,7 @@ func TestRenewalSurvivesRefillBesideHiddenFields(t *testing.T) {
 	}
 	c := editedBy(t, nil, 0, 1, Edit{Changes: field("hidden", 0), Expires: true, Expiry: 5})
 	c = editedBy(t, c, 0, 10, Edit{Changes: field("f", 100)})
-	persisted := editedBy(t, c, 0, 11, Edit{Changes: []FieldChange{{Name: []byte("f"), KeepValue: true}}, Upgraded: true})
+	persisted := editedBy(t, c, 0, 11, Edit{Changes: []FieldChange{{Name: []byte("f"), KeepValue: true}}})
 	if valueAt(mergeAny(persisted, editedBy(t, c, 1, 200, Edit{Changes: field("g", 0)})), "f", 201) != "x" {
 		t.Error("the persistent field is gone")
 	}
@@ -257,7 +250,7 @@ func TestRenewalOfSurvivingFieldIncrements(t *testing.T) {
 	t.Parallel()
 	apply := func(c *Cell, actor int, now int64, change FieldChange) *Cell {
 		change.Name = []byte("f")
-		return editedBy(t, c, actor, now, Edit{Changes: []FieldChange{change}, Upgraded: true})
+		return editedBy(t, c, actor, now, Edit{Changes: []FieldChange{change}})
 	}
 	c := apply(nil, 0, 1, FieldChange{Add: true, By: 1})
 	c = mergeAny(apply(c, 1, 2, FieldChange{}), apply(c, 0, 3, FieldChange{Add: true, By: 5}))

@@ -75,7 +75,7 @@ func (w *pagedWorld) write(i int) {
 		w.log = append(w.log, fmt.Sprintf("%d deletes it", i))
 		next, delta, _, err = asCells(r.ready(Projection{Head: true}, w.now, nil, nil).Put(m, Write{Tombstone: true}))
 	} else {
-		e := Edit{Kind: Hash, Upgraded: true, Replace: w.one("replace", 20) == 0}
+		e := Edit{Kind: Hash, Replace: w.one("replace", 20) == 0}
 		p := Projection{Kind: Hash}
 		for range 1 + w.one("fields", 4) {
 			name := []byte(rapid.SampledFrom(pagedFields).Draw(w.T, "field"))

@@ -43,7 +43,7 @@ const (
 // result is that of some order of the concurrent commands. [Merge] ignores it, and keeps all siblings.
 type Rule uint8
 
-// Nodes of older releases can store only the first rule.
+// The rules. Data from before format 6 have only the first.
 const (
 	// LastWriter wins against older siblings. Its value may include the increments that its writer had seen.
 	LastWriter Rule = iota

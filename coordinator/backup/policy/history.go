@@ -18,8 +18,7 @@ const (
 	overdueAfter = time.Minute
 )
 
-// Backup is a backup that was stored. Release 0.9.0 knows only the fields before Review, and drops
-// the others when it passes a history on.
+// Backup is a backup that was stored. A directory of format 4 has only the fields before Review.
 type Backup struct {
 	Node         string // that made it
 	File         string // its path or URL

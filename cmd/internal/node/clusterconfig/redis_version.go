@@ -58,7 +58,6 @@ func (t *Table) loadInherited() error {
 	t.inherited, t.savedInherited = string(row), string(row)
 	if t.opt.Store.Format() < storage.FormatLongRows {
 		t.inherited = max(t.inherited, redis70)
-		t.saveInherited()
 	}
 	return err
 }
@@ -89,9 +88,16 @@ func (t *Table) inherit(version string) string {
 	return t.inherited
 }
 
-// InheritFromMembers takes the evidence of the members as gossip knows them, unless this node has
-// some already. It is first called before gossip runs, for the members as they were last known.
-func (t *Table) InheritFromMembers() {
+// InheritFromDirectory stores the evidence of the data directory: its format, and the members as they were
+// last known. It must be called before gossip runs, and before the format rises.
+func (t *Table) InheritFromDirectory() {
+	t.inheritFromMembers()
+	t.saveInherited()
+}
+
+// inheritFromMembers takes the evidence of the members as gossip knows them, unless this node has
+// some already.
+func (t *Table) inheritFromMembers() {
 	switch {
 	case t.inherit("") != "":
 	case t.knowsMemberWithRedis70():
@@ -112,7 +118,7 @@ func (t *Table) knowsMemberWithRedis70() bool {
 // ExchangeRedisVersion compares inherited versions with a peer that this node has just connected to.
 // It fails only if the connection does.
 func (t *Table) ExchangeRedisVersion(ask mesh.AskFunc) error {
-	t.InheritFromMembers()
+	t.inheritFromMembers()
 	mine := t.inherit("")
 	if mine == redis74 { // the peer asks, if it needs to know
 		return nil
@@ -127,7 +133,7 @@ func (t *Table) ExchangeRedisVersion(ask mesh.AskFunc) error {
 
 // ServeRedisVersion answers a request of kind [peer.KindRedisVersion]. It does not block.
 func (t *Table) ServeRedisVersion(req *peer.Request) {
-	t.InheritFromMembers()
+	t.inheritFromMembers()
 	req.Reply([]byte(t.inherit(string(req.Body))))
 }
 

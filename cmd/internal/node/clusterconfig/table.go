@@ -53,7 +53,7 @@ type Table struct {
 	opt     Options
 	redis70 atomic.Bool // see AnnouncesRedis70
 
-	savedInherited string // what the disk holds; only Open and Run use it
+	savedInherited string // what the disk holds; only the start and Run use it
 
 	mu       sync.Mutex
 	file     maxdata.Parameters // of this node's file and flags
@@ -374,7 +374,7 @@ func (t *Table) propose(ctx context.Context) error {
 func (t *Table) Run(ctx context.Context) error {
 	var refusal, differences string // the last ones that were logged
 	for {
-		t.InheritFromMembers()
+		t.inheritFromMembers()
 		t.saveInherited()
 		if err := t.seed(ctx); err != nil && ctx.Err() == nil && err.Error() != refusal {
 			refusal = err.Error()
