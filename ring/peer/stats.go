@@ -42,6 +42,8 @@ type Stats struct {
 
 	// OtherSecret: dialled, and the node at the address has another cluster secret.
 	OtherSecret bool
+	// OtherVersion: dialled, and the peer has no protocol version in common with this node.
+	OtherVersion bool
 	// Silent: dialled, and the peer neither answers nor refuses. Its process is frozen, its machine
 	// down, or the network cut. A process that has ended is not silent: its port refuses.
 	Silent bool
@@ -97,6 +99,7 @@ func (n *outbound) describe(s *Stats) {
 	}
 	if l == nil {
 		s.OtherSecret = errors.Is(lastErr, ErrWrongSecret)
+		s.OtherVersion = errors.Is(lastErr, ErrWrongVersion)
 		s.Silent = !left && isSilence(lastErr)
 		return
 	}

@@ -25,6 +25,9 @@ const (
 	Oldest Version = 7
 )
 
+// OldestRelease is the first release that speaks Oldest.
+const OldestRelease = "0.12.0"
+
 // Range is the versions that a node speaks, both ends included.
 type Range struct{ Oldest, Newest Version }
 

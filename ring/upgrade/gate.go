@@ -38,7 +38,7 @@ func (g *Gate) CheckCompatible(m gossip.Meta) error {
 	if _, ok := g.speaks.Common(theirs); ok {
 		return nil
 	}
-	return fmt.Errorf("this node cannot join the cluster: %s; or start this node with the release that the cluster runs",
+	return fmt.Errorf("this node cannot join the cluster: %s; or start this node with the release that the cluster runs, on an empty data directory",
 		peer.DescribeVersionMismatch(g.mesh.Self, g.speaks, m.Name, theirs))
 }
 

@@ -291,15 +291,28 @@ func (s *server) hasFormat(format int) func() error {
 }
 
 // TestOfflineUpgrade: a stopped cluster of a release that shares no protocol version with this one starts
-// again with all its data.
+// again with all its data. While it runs, this release refuses to start, and the old one can return.
 func TestOfflineUpgrade(t *testing.T) {
 	t.Parallel()
-	oldest, c := binaryOf(t, protocol3), newCluster(t, 3, "--max-key", "1MiB")
+	t.Run("protocol3", func(t *testing.T) { testOfflineUpgrade(t, protocol3, hasLists, "7.0") })
+	t.Run("protocol6", func(t *testing.T) { testOfflineUpgrade(t, protocol6, hasRenewals, "7.4") })
+}
+
+func testOfflineUpgrade(t *testing.T, commit string, has features, announces string) {
+	old, c := binaryOf(t, commit), newCluster(t, 3, "--max-key", "1MiB")
 	for _, s := range c.nodes {
-		s.program = oldest
+		s.program = old
 	}
 	c.found()
-	c.n(1).store(hasLists)
+	n1 := c.n(1)
+	n1.store(has)
+	n1.terminate()
+	n1.program = binary
+	n1.start()
+	wantEnd(t, n1, 1, "or stop all members")
+	n1.program = old
+	n1.start()
+	c.waitReady()
 	for _, s := range c.nodes {
 		s.terminate()
 	}
@@ -310,9 +323,9 @@ func TestOfflineUpgrade(t *testing.T) {
 	c.waitReady()
 	for _, s := range c.nodes {
 		eventually(t, "the format is raised", s.hasFormat(newestFormat))
-		s.wantStored(hasLists)
+		s.wantStored(has)
 	}
-	wantAnnounced("after the upgrade", "7.0", c.nodes...)
+	wantAnnounced("after the upgrade", announces, c.nodes...)
 }
 
 // TestEarlierReleasesRefuseTheFormat: releases with older formats report that they cannot read this

@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"io"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/cmd/internal/sim/memdisk"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // A node that shares no version with the cluster is told how to upgrade.
@@ -22,6 +24,45 @@ func TestTooOldNodeCannotJoin(t *testing.T) {
 			t.Errorf("the older node ends with %v", err)
 		}
 	})
+}
+
+// An upgrade that skips a release is refused while an old member runs, even a slow one, and changes no file.
+// Once it has happened offline, an old member that returns keeps no node from restarting.
+func TestUpgradeBesideTooOldMember(t *testing.T) {
+	inCluster(t, nil, func(c *Cluster, _ func(string, ...string) (any, error)) {
+		for _, name := range threeNodes {
+			c.add(name)
+			c.mustFault(t, "speak "+name+" 4 6", "start "+name)
+			time.Sleep(5 * time.Second)
+		}
+		c.mustFault(t, "crash n1", "stop n2", "speak n1 7 8", "slow n1 n3 400ms 400ms")
+		setFormat3(t, c.Node("n1"))
+		before := readDataDir(t, c.Node("n1"))
+		if err := c.Start("n1"); err == nil || !strings.Contains(err.Error(), "upgrade all members to "+peer.OldestRelease) {
+			t.Fatalf("the start beside n3: %v", err)
+		}
+		if !maps.Equal(before, readDataDir(t, c.Node("n1"))) {
+			t.Error("the refused start has changed the data directory")
+		}
+		c.mustFault(t, "slow n1 n3 1ms 1ms", "stop n3", "start n1", "start n3")
+		time.Sleep(5 * time.Second)
+		c.mustFault(t, "stop n1", "start n1")
+	})
+}
+
+// readDataDir returns the files of a stopped node, by name.
+func readDataDir(t *testing.T, n *Node) map[string]string {
+	names, err := n.Disk.FS().List(memdisk.DataDir)
+	succeed(t, err)
+	files := map[string]string{}
+	for _, name := range names {
+		f, err := n.Disk.FS().Open(memdisk.DataDir + "/" + name)
+		succeed(t, err)
+		content, err := io.ReadAll(f)
+		succeed(t, errors.Join(err, f.Close()))
+		files[name] = string(content)
+	}
+	return files
 }
 
 const formatFile = memdisk.DataDir + "/DYNARING"
@@ -54,13 +95,8 @@ func TestOfflineUpgradeRaisesTheFormat(t *testing.T) {
 		if _, err := ask("n1", "HSETEX", "h", "EX", "100", "FIELDS", "1", "f", "v"); err != nil {
 			t.Fatal(err)
 		}
-		f, err := c.Node("n1").Disk.FS().Open(formatFile)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer f.Close()
-		if text, err := io.ReadAll(f); !strings.HasSuffix(string(text), "format 7\n") {
-			t.Errorf("the directory says %q, %v", text, err)
+		if text := readDataDir(t, c.Node("n1"))["DYNARING"]; !strings.HasSuffix(text, "format 7\n") {
+			t.Errorf("the directory says %q", text)
 		}
 	})
 }

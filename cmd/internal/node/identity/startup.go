@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -64,11 +65,14 @@ type dirState struct {
 	inSite []string          // those of others that are in the member's site; nil without sites
 	left   bool              // the member has left the cluster
 	old    bool              // the last start ended with an OutdatedError
+	// oldest is the newest protocol version of the oldest member, as it was last known.
+	oldest peer.Version
 }
 
 // CheckStartup determines, without changing the data directory, whether another process acts as
 // this member and whether the directory is a stale copy. It fails with a *CopyError if the
-// other process does not end within takeoverGrace, and with ctx's error if ctx ends.
+// other process does not end within takeoverGrace, and with ctx's error if ctx ends. It also fails an
+// upgrade that would leave a running member behind.
 func CheckStartup(ctx context.Context, o CheckOptions) (Startup, error) {
 	s := Startup{start: newStart()}
 	var dir dirState
@@ -116,13 +120,29 @@ func (c *check) askMembers(s *Startup, dir dirState) (answered bool, err error) 
 	ended := make(chan error, 1)
 	go func() { ended <- p.Run(ctx) }()
 	patience := checkTimeout
-	if dir.old {
-		patience = takeoverGrace // an answer is certain, but may take long
+	upgrades := peer.Version(dir.was.Newest) < o.Speaks.Newest
+	if dir.old || upgrades && dir.oldest < o.Speaks.Oldest {
+		patience = takeoverGrace // an answer may take long, and too much depends on it
 	}
-	err = c.decide(s, &found, p, dir, patience)
+	if err = c.decide(s, &found, p, dir, patience); err == nil && upgrades {
+		err = checkVersions(p)
+	}
 	cancel()
 	err = errors.Join(err, <-ended)
 	return len(found.verdicts) > 0, err
+}
+
+// checkVersions fails if a running member shares no protocol version with this node. Only a release's first
+// start on a directory checks that: it would end the way back. Later, one stray old member must not keep
+// the others from restarting.
+func checkVersions(p *peer.Peers) error {
+	for _, s := range p.Stats() {
+		if s.OtherVersion {
+			return fmt.Errorf("this release cannot run beside member %s (%s). The data directory is unchanged: start the old release again, "+
+				"and upgrade all members to %s first; or stop all members, and then start them with this release", s.Name, s.Incompatible, peer.OldestRelease)
+		}
+	}
+	return nil
 }
 
 // readDirState reads the directory's identity and the members that it knows.
@@ -153,7 +173,9 @@ func readDirState(v storage.View) (dirState, error) {
 	gone, removed := r.Removed(actor.ID)
 	dir.left = removed && gone.By == gone.Name // alone or with its site, rather than removed by another member
 	dir.was = members[dir.self.Name]
+	dir.oldest = peer.Newest
 	for name, m := range members {
+		dir.oldest = min(dir.oldest, peer.Version(m.Newest))
 		if name != dir.self.Name && m.PeerAddr != "" {
 			dir.others[name] = m.PeerAddr
 			if r.HasOtherSites() && r.SiteOf(name) == r.SiteOf(dir.self.Name) {
