@@ -2,7 +2,6 @@ package version
 
 import (
 	"bytes"
-	"cmp"
 	"reflect"
 	"slices"
 	"testing"
@@ -78,10 +77,7 @@ func TestFastMerges(t *testing.T) {
 				}
 				e.Changes = append(e.Changes, change)
 			}
-			if _, delta, _, err := (*r).Edit(m, e); err == nil {
-				if len(e.Changes) > 0 && one("format 5", 3) == 0 {
-					delta.cell = cmp.Or(format5Delta(*r, m, e.Changes[0]), delta.cell)
-				}
+			if _, delta, _, err := editor(rapid.Bool().Draw(t, "upgraded"))(*r, m, e); err == nil {
 				for i := range replicas {
 					if i == at || one("lost", 8) > 0 {
 						replicas[i] = try(replicas[i], delta.Cell())

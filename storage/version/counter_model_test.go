@@ -164,7 +164,7 @@ func (w *countWorld) edit(i int, e Edit, read *countRead) {
 	if read != nil {
 		maps.Copy(seen, read.history.seen())
 	}
-	next, delta, dot, err := r.cell.Edit(m, e)
+	next, delta, dot, err := r.cell.editInFormat5(m, e)
 	if err != nil {
 		w.fail("%v", err)
 	}

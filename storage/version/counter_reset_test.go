@@ -31,16 +31,16 @@ func TestCountingAgainBringsNothingBack(t *testing.T) {
 	}
 }
 
-// Invariant: exactly-once increments. A node increments a key that has expired there, while
-// another node has extended the expiry. The earlier increments are not lost.
-func TestCountingAgainLosesNothing(t *testing.T) {
+// Invariant: exactly-once increments. A concurrent renewal keeps a counter's increments. But a node that has
+// seen the key expire, and has begun to count again, keeps the number that it has answered.
+func TestCountingBesideARenewal(t *testing.T) {
 	at := func(m Mint, ms int64) Mint { m.Time, m.Now = hlc.TimestampAt(ms), ms; return m }
 	limited := must(t)((*Cell)(nil).Put(at(n1, 10), Write{Value: []byte("1"), Expiry: 20}))
-	longer := must(t)(limited.Put(at(n2, 100), Write{Value: []byte("1"), Expiry: 1000}))
+	longer := must(t)(limited.Renew(at(n2, 15), 1000, false))
 	counted := incr(t, limited, at(n1, 16), 10, 11)
 	wantWinner(t, mergeAny(counted, longer), 200, "11")
 	again := incr(t, counted, at(n1, 30), 100, 100)
-	wantWinner(t, mergeAny(again, longer), 200, "111")
+	wantWinner(t, mergeAny(again, longer), 200, "100")
 }
 
 // Invariant: exactly-once increments. One node increments and deletes, and others write the

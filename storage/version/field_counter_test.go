@@ -57,7 +57,7 @@ func TestConcurrentIncrements(t *testing.T) {
 				from := reads[rapid.IntRange(0, len(reads)-1).Draw(t, "context")]
 				e.Changes[0].Context, sets.seen = &from.field, from.history.seen()
 			}
-			next, delta, dot, err := r.cell.Edit(Mint{Actor: actorOf(i), Time: at, Now: 1}, e)
+			next, delta, dot, err := r.cell.editInFormat5(Mint{Actor: actorOf(i), Time: at, Now: 1}, e)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -97,7 +97,7 @@ func TestConcurrentIncrements(t *testing.T) {
 func TestIncrementsArriveAfterTheirEnd(t *testing.T) {
 	edit := func(c *Cell, actor int, at hlc.Timestamp, n FieldChange) (next, delta *Cell) {
 		n.Name = []byte("n")
-		next, delta, _, err := asCells(c.Edit(Mint{Actor: actorOf(actor), Time: at, Now: 1}, Edit{Kind: Hash, Changes: []FieldChange{n, {Name: []byte("other"), Value: []byte("x")}}}))
+		next, delta, _, err := asCells(c.editInFormat5(Mint{Actor: actorOf(actor), Time: at, Now: 1}, Edit{Kind: Hash, Changes: []FieldChange{n, {Name: []byte("other"), Value: []byte("x")}}}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -119,7 +119,7 @@ func TestRemovedCounterIsCollectedByOneOwner(t *testing.T) {
 	for i, n := range []FieldChange{{Add: true, By: 5}, {}} {
 		n.Name = []byte("n")
 		var err error
-		c, _, _, err = c.Edit(Mint{Actor: actorOf(i), Time: hlc.Timestamp(i + 1), Now: 1}, Edit{Kind: Hash, Changes: []FieldChange{n, {Name: []byte("other"), Value: []byte("x")}}})
+		c, _, _, err = c.editInFormat5(Mint{Actor: actorOf(i), Time: hlc.Timestamp(i + 1), Now: 1}, Edit{Kind: Hash, Changes: []FieldChange{n, {Name: []byte("other"), Value: []byte("x")}}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -143,7 +143,7 @@ func editCounters(t *testing.T, c *Cell, from, to int, add bool) (next, delta *C
 	for i := from; i < to; i++ {
 		e.Changes = append(e.Changes, FieldChange{Name: fmt.Appendf(nil, "%01000d", i), Add: add, By: 1})
 	}
-	next, delta, _, err := asCells(c.Edit(Mint{Actor: actorOf(0), Time: 1, Now: 1}, e))
+	next, delta, _, err := asCells(c.editInFormat5(Mint{Actor: actorOf(0), Time: 1, Now: 1}, e))
 	if err != nil {
 		t.Fatal(err)
 	}

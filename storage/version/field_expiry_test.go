@@ -45,8 +45,8 @@ func readHash(t *rapid.T, c *Cell, now int64) map[string]fieldState {
 	return fields
 }
 
-func mustEdit(t rapid.TB, c *Cell, m Mint, e Edit) (next, delta *Cell) {
-	next, delta, _, err := asCells(c.Edit(m, e))
+func mustEdit(t rapid.TB, upgraded bool, c *Cell, m Mint, e Edit) (next, delta *Cell) {
+	next, delta, _, err := asCells(editor(upgraded)(c, m, e))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,17 +133,12 @@ func TestFieldExpiryWithoutConcurrency(t *testing.T) {
 				if do >= 3 {
 					change = drawChange(t, name, "100", w.now)
 				}
-				if delta = format5Delta(c, m, change); delta != nil && !w.upgraded {
-					c = mergeAny(c, delta)
-				} else {
-					c, delta = mustEdit(t, c, m, Edit{Kind: Hash, Changes: []FieldChange{change}, ExpiryIsFinal: do%2 == 0})
-				}
+				c, delta = mustEdit(t, w.upgraded, c, m, Edit{Kind: Hash, Changes: []FieldChange{change}, ExpiryIsFinal: do%2 == 0})
 				want.apply(change)
 			case do < 12:
 				w.now += 4_000
 			case do == 12:
-				removal := expiredRemoval(c, w.now)
-				c, delta = mustEdit(t, c, m, removal)
+				c, delta = mustEdit(t, w.upgraded, c, m, expiredRemoval(c, w.now))
 				if left := slices.Collect(c.ExpiredFields(w.now)); len(left) > 0 {
 					t.Fatalf("%q have expired, and were not removed", left)
 				}
@@ -151,7 +146,7 @@ func TestFieldExpiryWithoutConcurrency(t *testing.T) {
 				c = mergeAny(c, sent[w.one("message", len(sent))])
 			case do == 14 && len(want.fields) > 0:
 				want.expiry = drawExpiry(t, w.now)
-				c, delta = mustEdit(t, c, m, Edit{Kind: Hash, Expires: true, Expiry: want.expiry})
+				c, delta = mustEdit(t, w.upgraded, c, m, Edit{Kind: Hash, Expires: true, Expiry: want.expiry})
 			case do == 15:
 				c, delta, _, _ = asCells(c.Put(m, Write{Tombstone: true}))
 				clear(want.fields)
@@ -221,10 +216,10 @@ func (r modelled) merge(other modelled) modelled {
 }
 
 // with returns the replica after an edit, which the model describes as writes.
-func (r modelled) with(t *rapid.T, m Mint, e Edit, writes ...*fieldWrite) (next, sent modelled) {
-	cell, delta, dot, err := r.cell.Edit(m, e)
+func (r modelled) with(w *twiceWorld, m Mint, e Edit, writes ...*fieldWrite) (next, sent modelled) {
+	cell, delta, dot, err := editor(w.upgraded)(r.cell, m, e)
 	if err != nil {
-		t.Fatal(err)
+		w.Fatal(err)
 	}
 	next = modelled{cell, maps.Clone(r.writes)}
 	for _, w := range writes {
@@ -244,7 +239,7 @@ func TestConcurrentFieldExpiries(t *testing.T) {
 		var first *Cell
 		if rapid.Bool().Draw(t, "too large to be its own delta") {
 			large := FieldChange{Name: []byte("large"), Value: make([]byte, maxFullStateBytes), Expiry: drawExpiry(t, w.now)}
-			first, _ = mustEdit(t, nil, w.mint(3), Edit{Kind: Hash, Changes: []FieldChange{large}})
+			first, _ = mustEdit(t, w.upgraded, nil, w.mint(3), Edit{Kind: Hash, Changes: []FieldChange{large}})
 		}
 		replicas := slices.Repeat([]modelled{{first, writeSet{}}}, 3)
 		network := slices.Clone(replicas[:1])
@@ -255,7 +250,7 @@ func TestConcurrentFieldExpiries(t *testing.T) {
 			switch do := w.one("do", 10); {
 			case do < 4:
 				change := drawChange(t, "f", strconv.Itoa(step), w.now)
-				r, sent = r.with(t, m, Edit{Kind: Hash, Changes: []FieldChange{change}}, r.writes.model(change, m))
+				r, sent = r.with(w, m, Edit{Kind: Hash, Changes: []FieldChange{change}}, r.writes.model(change, m))
 			case do < 7:
 				r = r.merge(network[w.one("message", len(network))])
 				sent = r
@@ -263,7 +258,7 @@ func TestConcurrentFieldExpiries(t *testing.T) {
 				w.now += 4_000
 				sent = r
 			case slices.ContainsFunc(slices.Collect(r.cell.ExpiredFields(w.now)), func(name []byte) bool { return string(name) == "f" }):
-				r, sent = r.with(t, m, expiredRemoval(r.cell, w.now), &fieldWrite{removes: true, replaces: r.writes})
+				r, sent = r.with(w, m, expiredRemoval(r.cell, w.now), &fieldWrite{removes: true, replaces: r.writes})
 			default:
 				continue
 			}
@@ -345,10 +340,10 @@ func TestConcurrentCounterExpiries(t *testing.T) {
 				if !exists {
 					writes = append(writes, &fieldWrite{time: m.Time})
 				}
-				r, _ = r.with(t, m, Edit{Kind: Hash, Changes: []FieldChange{change}}, writes...)
+				r, _ = r.with(w, m, Edit{Kind: Hash, Changes: []FieldChange{change}}, writes...)
 			case do == 1 && exists:
 				change := FieldChange{Name: []byte("f"), KeepValue: true, Expiry: drawExpiry(t, w.now)}
-				r, _ = r.with(t, m, Edit{Kind: Hash, Changes: []FieldChange{change}}, r.writes.model(change, m))
+				r, _ = r.with(w, m, Edit{Kind: Hash, Changes: []FieldChange{change}}, r.writes.model(change, m))
 			default:
 				r = r.merge(replicas[w.one("from", len(replicas))])
 			}

@@ -158,8 +158,7 @@ func TestRemovedRunsLeaveNothing(t *testing.T) {
 // still have it.
 func TestSweepSparesOldCounters(t *testing.T) {
 	t.Parallel()
-	c := editedBy(t, nil, 0, 1, Edit{Changes: []FieldChange{adds("m", 1)}})
-	c = mergeAny(c, format5Delta(c, mintAt(0, 1), adds("n", 5)))
+	c, _, _, _ := (*Cell)(nil).editInFormat5(mintAt(0, 1), Edit{Kind: Hash, Changes: []FieldChange{adds("n", 5), adds("m", 1)}})
 	removal := Edit{Changes: []FieldChange{{Name: []byte("n")}}}
 	other := editedBy(t, c, 0, 2, removal)
 	c = sweepAll(t, other.WithoutDead(3), 3)

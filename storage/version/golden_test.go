@@ -69,7 +69,7 @@ func TestGolden(t *testing.T) {
 				if d.Cmd != "remove-expired" {
 					e = Edit{Kind: Hash, Changes: []FieldChange{scanChange(t, d)}}
 				}
-				cells[node], _ = mustEdit(t, cells[node], Mint{Actor: actor(node), Time: hlc.TimestampAt(clock), Now: clock}, e)
+				cells[node], _ = mustEdit(t, true, cells[node], Mint{Actor: actor(node), Time: hlc.TimestampAt(clock), Now: clock}, e)
 				return "ok"
 			case "hgetall":
 				return describeHash(cells[node], clock)

@@ -117,16 +117,9 @@ func (w *twiceWorld) write(i int) {
 			p.Head = true
 		}
 		w.upgraded = w.upgraded || w.one("upgrade", 3) == 0
-		if !w.upgraded && len(e.Changes) > 0 {
-			if old := format5Delta(r.whole, m, e.Changes[0]); old != nil {
-				w.log, w.network = append(w.log, fmt.Sprintf("%d at %d, in format 5: %+v", i, w.now, e.Changes[0])), append(w.network, old)
-				w.receive(r, old)
-				return
-			}
-		}
 		e.ExpiryIsFinal = !e.OnlyExpired && w.one("final", 2) == 0
-		next, delta, _, err = asCells(r.whole.Edit(m, e))
-		cutNext, cutDelta, _, cutErr = asCells(r.ready(p, w.now, &e, nil).Edit(m, e))
+		next, delta, _, err = asCells(editor(w.upgraded)(r.whole, m, e))
+		cutNext, cutDelta, _, cutErr = asCells(editor(w.upgraded)(r.ready(p, w.now, &e, nil), m, e))
 		w.log = append(w.log, fmt.Sprintf("%d at %d: %+v", i, w.now, e))
 		if e.OnlyExpired {
 			w.checkRemoval(r.whole, next)
@@ -148,12 +141,6 @@ func (w *twiceWorld) write(i int) {
 	r.whole = next
 	r.cut.store(cutNext)
 	w.network = append(w.network, delta)
-	w.check(r)
-}
-
-func (w *twiceWorld) receive(r *twice, d *Cell) {
-	r.whole = mergeAny(r.whole, d).State()
-	r.cut.merge(d)
 	w.check(r)
 }
 
@@ -236,8 +223,11 @@ func TestSplitMatchesWhole(t *testing.T) {
 				w.write(i)
 			case do < 9 && len(w.network) > 0:
 				n := w.one("message", len(w.network))
+				d := w.network[n]
 				w.log = append(w.log, fmt.Sprintf("%d gets %d", i, n))
-				w.receive(&w.replicas[i], w.network[n])
+				w.replicas[i].whole = mergeAny(w.replicas[i].whole, d).State()
+				w.replicas[i].cut.merge(d)
+				w.check(&w.replicas[i])
 			case do == 9:
 				w.log = append(w.log, fmt.Sprintf("%d sends %d", i, len(w.network)))
 				w.network = append(w.network, w.replicas[i].whole)

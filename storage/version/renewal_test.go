@@ -21,7 +21,7 @@ func TestRenewalsOfStrings(t *testing.T) {
 	type state struct{ cell, unrenewed *Cell }
 	merge := func(a, b state) state { return state{mergeAny(a.cell, b.cell), mergeAny(a.unrenewed, b.unrenewed)} }
 	rapid.Check(t, func(t *rapid.T) {
-		w, expiries := &twiceWorld{T: t, now: 1}, map[vclock.Dot]int64{}
+		w, expiries := &twiceWorld{T: t, now: 1, upgraded: true}, map[vclock.Dot]int64{}
 		var replicas [3]state
 		network := []state{{}}
 		for step := range rapid.IntRange(5, 30).Draw(t, "steps") {
@@ -147,9 +147,9 @@ func TestExpiryOfHashYieldsToString(t *testing.T) {
 func TestRenewalsOfFields(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		w := &twiceWorld{T: t, now: 1}
+		w := &twiceWorld{T: t, now: 1, upgraded: true}
 		other := FieldChange{Name: []byte("other"), Value: make([]byte, w.one("is large", 2)*maxFullStateBytes), Expiry: drawExpiry(t, w.now)}
-		first, _ := mustEdit(t, nil, w.mint(3), Edit{Kind: Hash, Changes: []FieldChange{other}})
+		first, _ := mustEdit(t, true, nil, w.mint(3), Edit{Kind: Hash, Changes: []FieldChange{other}})
 		replicas := slices.Repeat([]modelled{{first, writeSet{}}}, 3)
 		network, origins := slices.Clone(replicas[:1]), map[*fieldWrite]*fieldWrite{}
 		current := func(s writeSet) writeSet { // without the renewals of replaced values
@@ -166,7 +166,7 @@ func TestRenewalsOfFields(t *testing.T) {
 			e := Edit{Kind: Hash, Changes: []FieldChange{change}}
 			switch do := w.one("do", 10); {
 			case do < 4 && !change.KeepValue:
-				r, sent = r.with(t, m, e, current(r.writes).model(change, m))
+				r, sent = r.with(w, m, e, current(r.writes).model(change, m))
 			case do < 4 && valueAt(r.cell, "f", w.now) != "":
 				var renewals []*fieldWrite
 				for _, v := range current(r.writes).versions() {
@@ -175,14 +175,14 @@ func TestRenewalsOfFields(t *testing.T) {
 						origins[renewal], renewals = cmp.Or(origins[v], v), append(renewals, renewal)
 					}
 				}
-				r, sent = r.with(t, m, e, renewals...)
+				r, sent = r.with(w, m, e, renewals...)
 			case do < 7:
 				r = r.merge(network[w.one("message", len(network))])
 			case do < 9:
 				w.now += 4_000
 			default:
 				e.OnlyExpired = true
-				if r, sent = r.with(t, m, e); sent.cell == nil {
+				if r, sent = r.with(w, m, e); sent.cell == nil {
 					continue
 				}
 			}
