@@ -127,16 +127,16 @@ func (n *Node) serveClusterView(ctx context.Context) error {
 	}
 }
 
-// waitingText is what clients are told of a node that cannot open its data directory yet.
-const waitingText = "this node has to wait for others before it opens its data directory, try again shortly. Its log says why"
+// WaitingText is what clients are told of a node that cannot open its data directory yet.
+const WaitingText = "this node has to wait for others before it opens its data directory, try again shortly. Its log says why"
 
-// answerLoading answers clients and health checks with waitingText during the startup check, until
+// answerLoading answers clients and health checks with WaitingText during the startup check, until
 // ctx ends. Afterwards clients queue in the listeners again.
 func (n *Node) answerLoading(ctx context.Context, name string) {
 	var servers sync.WaitGroup
-	servers.Go(func() { n.serveLoading(ctx, waitingText) })
+	servers.Go(func() { n.serveLoading(ctx, WaitingText) })
 	if n.ports.HTTP != nil {
-		servers.Go(func() { n.http.ServeLoading(ctx, n.ports.HTTP, health.Loading(name, waitingText)) })
+		servers.Go(func() { n.http.ServeLoading(ctx, n.ports.HTTP, health.Loading(name, WaitingText)) })
 	}
 	servers.Wait()
 }

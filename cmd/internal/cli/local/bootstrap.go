@@ -13,8 +13,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/cluster"
-	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/cmd/internal/node"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/resp/acl/login"
 )
 
 // initIfNew founds the cluster if all its nodes are new. If one of them has a cluster
@@ -23,11 +24,7 @@ func (w *watcher) initIfNew(ctx context.Context) error {
 	if !w.areNew(ctx, w.configs) {
 		return nil
 	}
-	// Restarted nodes look new until they have compared their users. If those deny the login, there is a cluster.
-	if err := cluster.Init(ctx, w.target); !connect.IsDenied(err) {
-		return err
-	}
-	return nil
+	return cluster.Init(ctx, w.target)
 }
 
 // areNew waits until some nodes answer, and reports whether all of them wait for a cluster. It
@@ -45,7 +42,7 @@ func (w *watcher) areNew(ctx context.Context, configs []config.Config) bool {
 			if err == nil {
 				return false
 			}
-			if redis.HasErrorPrefix(err, "LOADING") {
+			if waitsForCluster(err) {
 				isNew++
 			}
 		}
@@ -58,6 +55,13 @@ func (w *watcher) areNew(ctx context.Context, configs []config.Config) bool {
 		case <-tick.C:
 		}
 	}
+}
+
+// waitsForCluster reports whether err is the answer of a new node. A member that restarts answers LOADING too, until it
+// has checked its data directory and compared its users.
+func waitsForCluster(err error) bool {
+	return redis.HasErrorPrefix(err, "LOADING") &&
+		!redis.HasErrorPrefix(err, "LOADING "+node.WaitingText) && !redis.HasErrorPrefix(err, string(login.ErrLoading))
 }
 
 // foundsItself reports whether n1 is to be started without --join, once, so that it founds the
