@@ -3,6 +3,8 @@ package replica
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -100,6 +102,40 @@ func TestDamagedHint(t *testing.T) {
 		}
 		g.close()
 	}
+}
+
+// A replica starts with a damaged hint although its disk has no room to delete it, and drops it once there is some.
+func TestDamagedHintOnSpentDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := &faultyFS{FS: vfs.NewMem()}
+		fs.free.Store(1 << 30)
+		so, k := storage.Options{FS: fs, MinFreeBytes: 100 << 20}, keyOf(1)
+		g := startRig(t, so, Options{})
+		b := g.store.NewBatch()
+		b.Set(rowkey.AppendHint(nil, "n2", k.Slot, k.DB, k.Key), []byte("damaged"))
+		if err := g.store.Write(b); err != nil {
+			t.Fatal(err)
+		}
+		g.close()
+		fs.free.Store(20 << 20)
+		g = startRig(t, so, Options{})
+		defer g.close()
+		for range 3 { // as hinted handoff does
+			g.kept(t, "n2", 0)
+			time.Sleep(time.Second)
+		}
+		if s := g.HintAccounts().Stats(); len(s) != 1 || s[0].Cells != 1 || !s[0].Full {
+			t.Errorf("without room: %+v", s)
+		}
+		fs.free.Store(1 << 30)
+		time.Sleep(5 * time.Second)
+		if s := g.HintAccounts().Stats(); len(s) != 1 || s[0].Cells != 0 || s[0].Bytes != 0 || !s[0].Full {
+			t.Errorf("with room: %+v", s)
+		}
+		if d := g.Damage().Stats(); d.Found != 1 || d.Hints != 1 {
+			t.Errorf("%+v", d)
+		}
+	})
 }
 
 // With a limit on the live data, hints take a small share of it, and lose the values of keys that

@@ -138,6 +138,9 @@ func (l *lane) repairRows(ctx context.Context, slot uint16, cells map[string]*ve
 	return s, nil
 }
 
+// dropRetryInterval is how often a damaged hint asks a full disk for the room to be deleted.
+const dropRetryInterval = time.Second
+
 // maintainHints persists which owners' hints were refused, and drops damaged hints, until ctx
 // ends.
 func (r *Replica) maintainHints(ctx context.Context) {
@@ -146,8 +149,10 @@ func (r *Replica) maintainHints(ctx context.Context) {
 			r.log.Warn("cannot persist which owners need a full compare", "err", err)
 		}
 	}
+	var retry <-chan time.Time
 	for {
 		select {
+		case <-retry:
 		case <-r.hints.Due():
 			save()
 			continue
@@ -161,6 +166,10 @@ func (r *Replica) maintainHints(ctx context.Context) {
 			return
 		}
 		for _, row := range r.damage.HintRows() {
+			if r.store.Admit(storage.Delete, len(row)) != nil { // the row stays tracked, so that it is not logged again
+				retry = time.After(dropRetryInterval)
+				break
+			}
 			if err := r.dropDamagedHint([]byte(row)); err != nil {
 				r.log.Warn("cannot drop a damaged hint", "err", err)
 			}

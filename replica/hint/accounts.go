@@ -146,15 +146,19 @@ func (o *Owner) remove(slot uint16, bytes int) {
 	o.Release(slot)
 }
 
+func (o *Owner) addRow(slot uint16, bytes int) {
+	o.cells.Add(1)
+	o.bytes.Add(int64(bytes))
+	o.Reserve(slot)
+}
+
 // add counts a hint that is in the store.
 func (o *Owner) add(slot uint16, row int, c *version.Cell, now int64) {
 	if c == nil {
 		return
 	}
-	o.cells.Add(1)
-	o.bytes.Add(int64(row + len(c.Bytes())))
+	o.addRow(slot, row+len(c.Bytes()))
 	s := &o.slots[slot]
-	s.cells.Add(1)
 	if age, old := oldestWrite(c, now), s.oldest.Load(); old == 0 || age < old {
 		s.oldest.Store(age)
 	}

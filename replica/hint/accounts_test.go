@@ -35,3 +35,19 @@ func TestTooManyOwners(t *testing.T) {
 		t.Error("not sorted")
 	}
 }
+
+// A damaged list of marked owners stops no node, and its intact part still counts.
+func TestDamagedMarks(t *testing.T) {
+	store, err := storage.Open(storage.Options{Dir: "data", FS: vfs.NewMem()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = store.Close() }()
+	if err := store.PutMeta(metaFull, []byte("\x02\x02n2\x7fn3")); err != nil {
+		t.Fatal(err)
+	}
+	a, _, err := Open(store, 0, 0, slog.New(slog.DiscardHandler))
+	if s := a.Stats(); err != nil || len(s) != 1 || s[0].Owner != "n2" || !s[0].Full {
+		t.Errorf("%+v, %v", s, err)
+	}
+}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -32,7 +31,8 @@ const metaFull = "hints refused"
 
 // Open counts the hints in a store, before any lane writes. limit bounds one owner's hints in
 // bytes; 0 means no limit. Damaged hints can never be delivered: Open deletes them, marks their
-// owners as full, and returns their number as lost.
+// owners as full, and returns their number as lost. If the disk has no room even for that, they stay
+// in the accounts, and are dropped like hints whose damage is found later.
 func Open(store *storage.Store, limit, now int64, log *slog.Logger) (a *Accounts, lost int, err error) {
 	a = &Accounts{store: store, limit: limit, due: make(chan struct{}, 1)}
 	a.owners.Store(new([]*Owner))
@@ -44,19 +44,29 @@ func Open(store *storage.Store, limit, now int64, log *slog.Logger) (a *Accounts
 	if len(marks) > 0 {
 		m := codec.Read(marks)
 		for range m.Count(1) {
-			if o := a.Owner(string(m.Bytes())); o != nil {
+			name := string(m.Bytes())
+			if m.Bad {
+				break
+			}
+			if o := a.Owner(name); o != nil {
 				o.full.Store(true)
 			}
 		}
 		if !m.Done() {
-			return a, 0, fmt.Errorf("row %s: %w", metaFull, wire.ErrMalformed)
+			log.Error("the list of owners that need a full compare is damaged: the regular anti-entropy repairs them")
+			wakeup.Signal(a.due)
 		}
 	}
 	b := store.NewBatch()
 	b.MarkFreesSpace()
+	var undeleted []damagedHint
 	from, to := rowkey.HintRows("")
 	err = store.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {
-		if err := a.loadHint(row, value, damaged, now); err != nil {
+		o, slot, err := a.loadHint(row, value, damaged, now)
+		if d, ok := errors.AsType[*storage.DamagedRowError](err); ok {
+			undeleted = append(undeleted, damagedHint{o, slot, len(row) + d.Bytes})
+		}
+		if err != nil {
 			log.Error("dropping a damaged hint: its owner needs a full compare", "err", err)
 			b.Delete(row)
 			lost++
@@ -68,25 +78,38 @@ func Open(store *storage.Store, limit, now int64, log *slog.Logger) (a *Accounts
 		return a, 0, err
 	}
 	b.SetMeta(metaFull, a.encodeFull())
-	return a, lost, store.Write(b)
+	if err := store.Write(b); !errors.Is(err, storage.ErrDiskFull) {
+		return a, lost, err
+	}
+	for _, h := range undeleted {
+		h.owner.addRow(h.slot, h.bytes)
+	}
+	return a, 0, nil
 }
 
-func (a *Accounts) loadHint(row, value []byte, damaged error, now int64) error {
+type damagedHint struct {
+	owner *Owner
+	slot  uint16
+	bytes int
+}
+
+// loadHint counts a stored hint unless it is damaged, and returns where it belongs.
+func (a *Accounts) loadHint(row, value []byte, damaged error, now int64) (_ *Owner, slot uint16, _ error) {
 	owner, slot, _, key, err := rowkey.ParseHint(row)
 	if err != nil {
-		return err
+		return nil, 0, err
 	}
 	o := a.Owner(owner)
 	if o == nil || slot >= storage.Slots {
-		return fmt.Errorf("key %q in slot %d for %q: too many owners, or no such slot", key, slot, owner)
+		return nil, 0, fmt.Errorf("key %q in slot %d for %q: too many owners, or no such slot", key, slot, owner)
 	}
 	cell, err := storage.DecodeCell(row, value, damaged)
 	if err != nil {
 		o.full.Store(true)
-		return err
+		return o, slot, err
 	}
 	o.add(slot, len(row), cell, now)
-	return nil
+	return o, slot, nil
 }
 
 // Admit returns the account of an owner for which a hint is about to be stored, or ErrFull.
