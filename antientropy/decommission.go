@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/storage/version/hlc"
@@ -56,7 +57,8 @@ type Decommission struct {
 	members Merger
 	job     stall.Job
 
-	held      int          // strays, hints and commit records at the last poll; only Run uses it
+	held      int          // strays, hints and in-doubt transactions at the last poll; only Run uses it
+	commits   []wire.TxnID // see passCommitBarrier; only Run uses it
 	idleSince atomic.Int64 // when the node began to wait only for its clients, Unix ns; 0: it still has data or slots
 }
 
@@ -92,6 +94,7 @@ func (d *Decommission) Run(ctx context.Context) error {
 		if drained, obstacle := d.checkDrained(v); !drained {
 			d.job.EndPass(obstacle)
 			d.idleSince.Store(0)
+			d.commits = nil
 			continue
 		}
 		if d.idleSince.CompareAndSwap(0, time.Now().UnixNano()) {
@@ -101,9 +104,23 @@ func (d *Decommission) Run(ctx context.Context) error {
 		if d.Clients != nil && d.Clients() > 0 && time.Since(time.Unix(0, d.idleSince.Load())) < clientDrainTime {
 			continue
 		}
-		d.job.EndPass(d.leaveBetweenBackups(ctx, v, m.Actor))
+		if d.passCommitBarrier() {
+			d.job.EndPass(d.leaveBetweenBackups(ctx, v, m.Actor))
+		}
 	}
 	return nil
+}
+
+// passCommitBarrier reports whether the commits that were under way at its first call have ended. It does not wait for
+// later ones, because a busy client always has one. The removal cuts those off as a crash would, and the other
+// holders of their records recover them.
+func (d *Decommission) passCommitBarrier() bool {
+	open := d.store.CommitRecords().IDs()
+	if len(d.commits) > 0 {
+		open = slices.DeleteFunc(open, func(id wire.TxnID) bool { return !slices.Contains(d.commits, id) })
+	}
+	d.commits = open
+	return len(open) == 0
 }
 
 // leaveBetweenBackups announces this node's removal, unless a backup has a snapshot here. That
@@ -156,7 +173,7 @@ func (d *Decommission) otherMemberAlive(v *gossip.View) bool {
 	return slices.ContainsFunc(v.Ring.Members(), func(m ring.Member) bool { return m.Name != d.Self && v.Alive[m.Name] })
 }
 
-// checkDrained reports whether this node is leaving, and has no slots, hints, strays or commit records.
+// checkDrained reports whether this node is leaving, and has no slots, hints, strays or in-doubt transactions.
 // There is no obstacle while it sheds them, nor while other members work on its slots: they report their own stalls.
 func (d *Decommission) checkDrained(v *gossip.View) (drained bool, obstacle error) {
 	if m, ok := v.Ring.Member(d.Self); !ok || !m.Leaving {
@@ -172,7 +189,7 @@ func (d *Decommission) checkDrained(v *gossip.View) (drained bool, obstacle erro
 			return isUp(name) || len(v.Ring.PendingOf(name))+len(v.Ring.Confirming(name)) == 0
 		}), isUp)
 	}
-	before, strays, records, hints := d.held, d.strays.Count(), d.store.CommitRecords().Len(), 0
+	before, strays, records, hints := d.held, d.strays.Count(), d.store.CommitRecords().InDoubt(), 0
 	for _, h := range d.store.HintAccounts().Stats() {
 		hints += int(h.Cells)
 	}

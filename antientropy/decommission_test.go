@@ -10,9 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // merger is a Merger for tests.
@@ -98,6 +101,23 @@ func TestDecommissionNeedsALiveMember(t *testing.T) {
 			t.Error("n4 has left, and had not ruled out that it stays")
 		}
 		mayLeave = nil
+		writeRecord := func(id byte, cells ...wire.KeyedCell) {
+			done := make(chan error, 1)
+			n4.CommitRecords().Write(&replica.CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: wire.TxnID{id}, Cells: cells}, Done: func(err error) { done <- err }})
+			if err := <-done; err != nil {
+				t.Fatal(err)
+			}
+		}
+		write := wire.KeyedCell{Key: testKey(0), Cell: newMinter(101).write(t, nil, version.Write{Value: []byte("v")})}
+		if writeRecord(1, write); !member(time.Minute) {
+			t.Error("n4 has left, and did not wait for a commit")
+		}
+		writeRecord(2, write)
+		writeRecord(1)
+		if n4.CommitRecords().RevealAll(); !member(time.Minute) {
+			t.Error("n4 has left with an in-doubt transaction")
+		}
+		writeRecord(2)
 		if member(time.Minute) {
 			t.Error("n4 does not leave")
 		}

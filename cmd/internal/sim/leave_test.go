@@ -80,6 +80,32 @@ func TestLeavingIsQuick(t *testing.T) {
 	})
 }
 
+// A leave ends although the node's client keeps committing, and tears none of its scripts.
+func TestLeaveEndsUnderScripts(t *testing.T) {
+	inCluster(t, []string{"n1", "n2", "n3", "n4"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
+		if _, err := ask("n1", "DCLUSTER", "LEAVE", "n4"); err != nil {
+			t.Fatal(err)
+		}
+		client := NewClient(c.Net.Host("client", "127.0.2.30"), c.Node("n4").Addr(), changeLimit)
+		defer client.Close()
+		acknowledged := int64(0)
+		c.awaitRemoved(t, "n4", func() {
+			if _, err := client.Do("EVAL", "return redis.call('LPUSH', KEYS[2], redis.call('INCR', KEYS[1]))", "2", "id", "jobs"); err == nil {
+				acknowledged++
+			}
+			time.Sleep(27 * time.Millisecond)
+		})
+		if err := c.AwaitSettled(); err != nil {
+			t.Fatal(err)
+		}
+		id, _ := ask("n1", "INCRBY", "id", "0")
+		jobs, err := ask("n1", "LLEN", "jobs")
+		if n, _ := jobs.(int64); id != jobs || n < acknowledged || acknowledged == 0 {
+			t.Errorf("%d scripts have left the ID %v and %v jobs (%v)", acknowledged, id, jobs, err)
+		}
+	})
+}
+
 // A node that was removed while it was dead answers no client when it starts again: another
 // member tells it of the removal first.
 func TestRemovedNodeDoesNotServe(t *testing.T) {
