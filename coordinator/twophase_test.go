@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"strconv"
 	"strings"
@@ -250,6 +251,25 @@ func TestNoPartBeforeTheRecord(t *testing.T) {
 		}
 		r.atRest()
 	})
+}
+
+// Recoveries that keep failing are logged with their reason, once a minute however many they are.
+func TestFailingRecoveryIsLogged(t *testing.T) {
+	t.Parallel()
+	for lost, reason := range map[uint8]string{peer.KindCommitRecord: "too few nodes store", peer.KindApply: "storing its writes: slot"} {
+		var log strings.Builder
+		bubble(t, 2, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}, func(r *rig) {
+			run := r.transactions()
+			r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == lost} })
+			for i := range 3 {
+				run(r.nodes["n1"], fmt.Sprintf("SET a%d 1", i), fmt.Sprintf("SET b%d 1", i), fmt.Sprintf("SET c%d 1", i))
+			}
+			time.Sleep(80 * time.Second)
+		})
+		if n := strings.Count(log.String(), reason); n < 2 || n > 4 {
+			t.Errorf("two nodes have logged %q %d times", reason, n)
+		}
+	}
 }
 
 // Whatever becomes of the messages between nodes, each transaction takes effect as a whole or
