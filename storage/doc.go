@@ -3,8 +3,9 @@
 // commit records, and a few named settings. Package rowkey has the layout of the keys, and
 // row_value.go that of the values. Large values are kept apart from their keys (blob.go).
 //
-// It knows about rows, batches and crashes; it never interprets a cell. It guarantees, in this
-// order:
+// It knows about rows, batches and crashes; it never merges or changes a cell. It looks into one only
+// to join a long string's two rows (long_strings.go), and to tell whether a row is damaged ([DecodeCell]).
+// It guarantees, in this order:
 //
 //   - Nothing is acknowledged before it is as durable as the caller asked ([Commit.Wait]). After
 //     the first error of the disk, nothing is acknowledged any more.
