@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/testenv"
@@ -142,33 +143,68 @@ func TestFarBehindOwnerWithTheLatestWrite(t *testing.T) {
 	}
 }
 
+// divergeHash writes to a large hash on both sides of a partition of seven nodes, and returns an owner from each.
+func (r *rig) divergeHash(do func(*node, string) string) (one, other *node) {
+	o := r.list("k").Owners
+	one, other = r.nodes[o[0]], r.nodes[o[2]]
+	hset(do, one, 0, 800, oldValue)
+	time.Sleep(time.Second)
+	others := slices.DeleteFunc(slices.Clone(r.names), func(n string) bool { return slices.Contains(o, n) })
+	apart := func(yes bool) {
+		for _, n := range append(others[:2:2], o[0]) {
+			for _, m := range append(others[2:], o[1:]...) {
+				r.cut(n, m, yes)
+				r.cut(m, n, yes)
+			}
+		}
+	}
+	apart(true)
+	hset(do, one, 0, 400, newValue)
+	hset(do, other, 400, 800, newValue)
+	hset(do, one, 800, 1000, newValue)
+	hset(do, other, 1000, 1200, newValue)
+	apart(false)
+	return one, other
+}
+
 // Two owners were partitioned, and each has taken more writes than it remembers. Before they
 // converge, each still reads what was written to the fields that a command names.
 func TestBothSidesFarBehind(t *testing.T) {
 	t.Parallel()
 	bubble(t, 7, Options{R: 3}, func(r *rig) {
-		do, o := r.client(), r.list("k").Owners
-		one, other := r.nodes[o[0]], r.nodes[o[2]]
-		hset(do, one, 0, 800, oldValue)
-		time.Sleep(time.Second)
-		others := slices.DeleteFunc(slices.Clone(r.names), func(n string) bool { return slices.Contains(o, n) })
-		apart := func(yes bool) {
-			for _, n := range append(others[:2:2], o[0]) {
-				for _, m := range append(others[2:], o[1:]...) {
-					r.cut(n, m, yes)
-					r.cut(m, n, yes)
-				}
-			}
-		}
-		apart(true)
-		hset(do, one, 0, 400, newValue)
-		hset(do, other, 400, 800, newValue)
-		hset(do, one, 800, 1000, newValue)
-		hset(do, other, 1000, 1200, newValue)
-		apart(false)
+		do := r.client()
+		one, other := r.divergeHash(do)
 		for _, n := range []*node{one, other} {
 			expect(t, do, n, "HGET k f7", newValue, "HGET k f700", newValue, "HGET k f900", newValue, "HGET k f1100", newValue,
 				"HSETNX k f1101 x", ":0", "HSETNX k f901 x", ":0")
+		}
+	})
+}
+
+// A script on a hash that has diverged sees the writes of both sides, and no node is sent the whole hash for it. A node
+// that is no owner asks for the key before it runs the script.
+func TestScriptOnDivergedHash(t *testing.T) {
+	t.Parallel()
+	bubble(t, 7, Options{R: 3}, func(r *rig) {
+		one, other := r.divergeHash(r.client())
+		r.transactions()
+		for i, n := range []*node{one, other, r.nodes[r.list("k").Fallbacks()[0]]} {
+			var o txn.Options
+			if n != one && n != other {
+				o.Fetch = []wire.Key{key("k")}
+			}
+			r.replyBytes.Store(0)
+			var got []string
+			_, err := r.scriptWith(n, o, func(call caller) error {
+				got = []string{call("HINCRBY k hits 1"), call("HGET k f%d", i), call("HGET k f%d", 700+i)}
+				return nil
+			})
+			if err != nil || !slices.Equal(got, []string{fmt.Sprint(i + 1), newValue, newValue}) {
+				t.Errorf("at %s: %.10q, %v", n.name, got, err)
+			}
+			if sent := r.replyBytes.Load(); sent > 100<<10 {
+				t.Errorf("at %s, nodes have answered with %d bytes", n.name, sent)
+			}
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -43,7 +44,8 @@ type rig struct {
 
 	realReads bool // replicas answer all reads themselves, and not by node.answers
 
-	tracer *tracer // sees every call; nil: none does
+	tracer     *tracer      // sees every call; nil: none does
+	replyBytes atomic.Int64 // of all calls
 
 	ahead map[string]time.Duration // how far each node's own clock is; nil: they share one
 

@@ -115,6 +115,8 @@ type Command struct {
 	// ReadsStrictly marks a read-modify-write that reads its key from a strict quorum: from a
 	// majority of the owners, whatever R is, and never from fallbacks.
 	ReadsStrictly bool
+	// Optimistic marks a step of a workspace. It fails rather than have a large collection sent between replicas.
+	Optimistic bool
 	// ReadsSlotTogether marks a read whose adjacent calls on one slot see it at one moment.
 	ReadsSlotTogether bool
 

@@ -112,11 +112,11 @@ var internalCommands = []Command{
 	},
 	{
 		Spec: spec.Spec{Name: Fetch, Arity: 2}, Internal: true,
-		NeedsBytes: NoBytes, Handler: fetch,
+		NeedsBytes: NoBytes, Optimistic: true, Handler: fetch,
 	},
 	{
 		Spec: spec.Spec{Name: Validate, Arity: -3}, Internal: true,
-		Class: RMW, NeedsBytes: NoBytes, Handler: validate, publishesNothing: true,
+		Class: RMW, NeedsBytes: NoBytes, Optimistic: true, Handler: validate, publishesNothing: true,
 	},
 	{
 		Spec: spec.Spec{Name: StoreCell, Arity: 3}, Internal: true,

@@ -108,7 +108,7 @@ func (it *readItem) buildQuery(recent int64) wire.Query {
 	if it.local.IsHead() || it.local.IsCollection() && it.local.WrittenAfter(recent) && !it.monotonic {
 		a.Observed = it.local.Observed()
 	}
-	if it.standIn || it.diverged && it.canAskForFields() { // the command cannot be passed on
+	if !it.optimistic && (it.standIn || it.diverged && it.canAskForFields()) { // the command cannot be passed on
 		a.Names = it.projection.Names
 	} else {
 		a.ForCommand = true

@@ -34,7 +34,7 @@ func (d *readDriver) resolveWithheld(ctx context.Context, g *readGroup, l *readL
 	for i, at := range l.asked {
 		switch it, a := &d.items[g.items[at]], &d.answers[i]; {
 		case !isWithheld(a) || it.err == ErrDeferred:
-		case !l.owner:
+		case !l.owner || it.standIn && it.optimistic:
 			*a = d.askForFields(g, it)
 		case a.IsAhead() && it.local.IsHead() && d.canRunAt(l): // the peer has compared the clocks
 		default:
@@ -61,7 +61,7 @@ func (d *readDriver) compareHeads(ctx context.Context, g *readGroup, l *readLeg,
 		return wire.Answer{Status: wire.Absent}, nil // so the peer gets a read repair
 	case theirs.IsCollection() && d.canRunAt(l) && d.q.canCatchUp(it, theirs):
 		return wire.Answer{Status: wire.Delta}, nil
-	case !g.selfIsOwner() || it.local.IsHead() || theirs.IsCollection() && len(it.projection.Names) > 0:
+	case !g.selfIsOwner() || it.local.IsHead() || theirs.IsCollection() && (len(it.projection.Names) > 0 || it.optimistic):
 		return d.askForFields(g, it), nil
 	case it.mayDefer && d.fetched > d.q.replica.Knobs.ReadBudget:
 		return wire.Answer{Status: wire.Deferred}, nil
@@ -110,6 +110,9 @@ func (q *Quorums) canCatchUp(it *readItem, theirs *version.Cell) bool {
 // the peer cannot send that, the other owners are asked too: one of them may run the command.
 func (d *readDriver) askForFields(g *readGroup, it *readItem) wire.Answer {
 	it.diverged, d.encoded.group = true, -1
+	if it.optimistic { // its operation fails, whatever the others answer
+		return wire.Answer{Status: wire.Same}
+	}
 	if !it.canAskForFields() {
 		g.asksAll = true
 		return wire.Answer{Status: wire.Same}
