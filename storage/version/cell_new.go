@@ -62,12 +62,17 @@ func (m Mergeable) withContribution(t Contribution) Mergeable {
 
 // newCollectionCell returns a cell with fields. The slices are sorted. It takes ownership of versions.
 func newCollectionCell(versions []Version, contributions []Contribution, fields []Field, missing vclock.DotSet) *Cell {
+	return newCollectionCellOwning(versions, contributions, slices.Clone(fields), missing)
+}
+
+// newCollectionCellOwning is newCollectionCell, and takes ownership of fields too.
+func newCollectionCellOwning(versions []Version, contributions []Contribution, fields []Field, missing vclock.DotSet) *Cell {
 	if len(versions)+len(contributions)+len(fields) == 0 {
 		return nil
 	}
 	c := &Cell{Versions: versions, Contributions: contributions}
 	if len(fields) > 0 || len(missing) > 0 || slices.ContainsFunc(versions, func(v Version) bool { return v.Kind() != String }) {
-		c.Collection = &Collection{Fields: slices.Clone(fields), Missing: missing}
+		c.Collection = &Collection{Fields: fields, Missing: missing}
 	}
 	c.encode()
 	return c

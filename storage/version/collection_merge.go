@@ -26,7 +26,7 @@ func mergeFully(a, b *Cell) *Cell {
 		mine, theirs := a.observed(), b.observed()
 		all, versions := mine.Union(theirs), mergeVersions(a.Versions, b.Versions)
 		fields := mergeFields(a.fields(), b.fields(), mine, theirs, all)
-		c = newCollectionCell(versions, mergeContributions(a.Contributions, b.Contributions), fields, clockOf(versions).Without(all))
+		c = newCollectionCellOwning(versions, mergeContributions(a.Contributions, b.Contributions), trimmed(fields), clockOf(versions).Without(all))
 	}
 	for _, same := range [...]*Cell{a, b} {
 		if c.digest == same.digest && len(c.enc) == len(same.enc) && c.enc[0] == same.enc[0] {
@@ -34,6 +34,14 @@ func mergeFully(a, b *Cell) *Cell {
 		}
 	}
 	return c
+}
+
+// trimmed returns fields, or a copy if that frees much spare capacity.
+func trimmed(fields []Field) []Field {
+	if cap(fields)-len(fields) > len(fields)/8 {
+		return slices.Clone(fields)
+	}
+	return fields
 }
 
 // deltaParts is a delta that is not encoded. A pipeline's writes to one collection are merged as such, and only

@@ -14,6 +14,8 @@ func mergeFields(a, b []Field, mine, theirs, all vclock.DotSet) []Field {
 	room := max(len(a), len(b)) + 1
 	if all == nil { // deltas mostly name different fields
 		room = len(a) + len(b)
+	} else if min(len(a), len(b)) >= manyFields { // growing the result would copy it several times
+		room = countUnion(a, b)
 	}
 	out := make([]Field, 0, room)
 	var past, left vclock.DotSet // memo of the previous field: the fields of one write share their Past
@@ -42,6 +44,20 @@ func mergeFields(a, b []Field, mine, theirs, all vclock.DotSet) []Field {
 		}
 	}
 	return out
+}
+
+// countUnion returns how many different fields two sorted lists have.
+func countUnion(a, b []Field) (n int) {
+	for ; len(a) > 0 && len(b) > 0; n++ {
+		order := compareFields(&a[0], &b[0])
+		if order <= 0 {
+			a = a[1:]
+		}
+		if order >= 0 {
+			b = b[1:]
+		}
+	}
+	return n + len(a) + len(b)
 }
 
 // survivors returns the versions of f that survive a merge with there, another replica's state
