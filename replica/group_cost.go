@@ -47,9 +47,9 @@ func (g *group) countResult(u *Update) {
 // is too large. A transaction is refused as a whole, once the operation has returned.
 func (g *group) countWrite(p *pending, u *Update, next *version.Cell) error {
 	size := len(u.Delta.Bytes())
-	perField := budget.PerElement
-	if next.IsHead() {
-		perField = budget.PerChangedElement
+	perField := budget.PerChangedElement
+	if next.IsHead() { // the edit keeps the fields that it has loaded
+		perField += budget.PerElement
 	}
 	if need := max(budget.PerStoredByte*size, perField*u.Delta.NumFields()); !u.InTxn && !u.Frees && !g.r.RequestMemory.Allows(need) {
 		return g.r.RequestMemory.Check(need)

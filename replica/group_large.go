@@ -13,7 +13,7 @@ import (
 )
 
 // This file reads and writes large collections in a group (see package collection). The head and
-// the named fields are pending rows like any other; the rest is in the head's [collection.Changes].
+// the named fields are pending rows like any other, unless they are very many; the rest is in the head's [collection.Changes].
 
 // loadLarge runs load on the head of a key. If load meets damaged fields that no other owner holds,
 // loadLarge drops these fields and tries again.
@@ -103,7 +103,7 @@ func (g *group) writeCollection(key cache.Key, slot uint16, was, next *version.C
 		}
 		g.addChanges(p, c)
 		g.splits++
-		g.cost.loaded += budget.PerElement * next.NumFields()
+		g.cost.loaded += budget.PerChangedElement * next.NumFields()
 		head = c.SplitHead()
 	default:
 		g.write(p, next)
@@ -160,24 +160,87 @@ func (g *group) writeMerged(key cache.Key, slot uint16, from, delta, next *versi
 // setFields takes the loaded fields out of the head next, and makes the changed ones pending.
 func (g *group) setFields(c *collection.Changes, stream *collection.StreamWrite, was *version.Cell, next version.Head) error {
 	fields := next.Unload()
-	g.pending = slices.Grow(g.pending, len(fields))
+	g.pending = slices.Grow(g.pending, min(len(fields), g.r.Knobs.PendingRows))
 	for i := range fields {
 		f, key := &fields[i], g.fieldKey(c.Row, next.RowSet(), &fields[i])
 		if key.Uncached {
 			g.setElement(c, key, was, f)
 			continue
 		}
-		p, err := g.load(key, c.Slot)
+		p, old, err := g.loadField(c, key, c.Slot)
 		if err != nil {
 			return err
 		}
-		if cell := version.FieldCell(*f); cell.Digest() != p.cell.Digest() {
-			c.MoveMember(next, p.cell, cell)
-			stream.ChangeField(f, p.cell, cell)
-			g.setField(c, p, cell)
+		if cell := version.FieldCell(*f); cell.Digest() != old.Digest() {
+			c.MoveMember(next, old, cell)
+			stream.ChangeField(f, old, cell)
+			if p != nil {
+				g.setField(c, p, cell)
+			} else {
+				g.packField(c, key, old, cell)
+			}
 		}
 	}
 	return nil
+}
+
+// loadField returns the cell of a named field, and its pending row unless the group packs it.
+func (g *group) loadField(c *collection.Changes, key cache.Key, slot uint16) (p *pending, cell *version.Cell, err error) {
+	if g.packs(key) {
+		cell, err = g.readField(c, key)
+	} else if p, err = g.load(key, slot); err == nil {
+		cell = p.cell
+	}
+	return p, cell, err
+}
+
+// packs reports whether a field's row stays out of the pending rows, which are too many. That then holds until the group
+// is reset, so no row is both packed and pending.
+func (g *group) packs(key cache.Key) bool {
+	if len(g.pending) < g.r.Knobs.PendingRows {
+		return false
+	}
+	_, p := g.findPending(key)
+	return p == nil
+}
+
+// readField returns the cell in a field's row that is not pending. c may be nil.
+func (g *group) readField(c *collection.Changes, key cache.Key) (*version.Cell, error) {
+	if c.IsPacked(key.Row) {
+		return c.PackedField(key.Row)
+	}
+	if !key.Uncached && g.snapshotOf(key.Row) == nil {
+		if content, ok := g.r.cache.PeekContent(key); ok {
+			return content.Cell, nil
+		}
+	}
+	content, err := g.readRow(key, withValue)
+	return content.Cell, err
+}
+
+// packField is setField for a row that the group packs. The row leaves the cache, and its open gate keeps it out until publish.
+func (g *group) packField(c *collection.Changes, key cache.Key, was, next *version.Cell) {
+	if !c.PackField(key.Row, key.Uncached, was, next) {
+		return
+	}
+	g.countField(c, was, next)
+	if !g.isTxn && !key.Uncached {
+		g.r.cache.BeginWrite(key)
+		g.r.cache.Evict(key)
+	}
+}
+
+// countField counts the first change of a field's row.
+func (g *group) countField(c *collection.Changes, stored, next *version.Cell) {
+	if stored == storedElement {
+		c.RemovedElements++
+	}
+	cost := budget.PerChangedElement
+	if next == nil {
+		cost = budget.PerRemovedElement
+	}
+	c.Cost += cost
+	g.cost.loaded += cost
 }
 
 // storedElement stands for an element's stored row, of which only the existence matters.
@@ -192,23 +255,26 @@ func (g *group) setElement(c *collection.Changes, key cache.Key, was *version.Ce
 		if was.IsHead() {
 			known = was.LookupField(f)
 		}
-		if known.SameLive(f) {
+		if known.SameLive(f) && !c.IsPacked(key.Row) {
 			return
 		}
-		if p = g.addPending(at, pending{key: key, slot: c.Slot}); known != nil && len(known.Live) > 0 {
-			p.stored = storedElement
+		var stored *version.Cell
+		if known != nil && len(known.Live) > 0 {
+			stored = storedElement
 		}
+		if g.packs(key) {
+			g.packField(c, key, stored, version.FieldCell(*f))
+			return
+		}
+		p = g.addPending(at, pending{key: key, slot: c.Slot, stored: stored})
 	}
 	g.setField(c, p, g.arena.FieldCell(*f))
 }
 
 // setField makes next the pending content of a field's row.
 func (g *group) setField(c *collection.Changes, p *pending, next *version.Cell) {
-	if p.stored == storedElement && !p.dirty {
-		c.RemovedElements++
-	}
 	if !p.dirty {
-		g.cost.loaded += budget.PerChangedElement
+		g.countField(c, p.stored, next)
 	}
 	g.setPending(p, next)
 	c.SetField(p.key.Row, next, p.stored != nil)

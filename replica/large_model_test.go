@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/replica/wire"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -104,7 +105,8 @@ func TestLargeHashes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		fs, other := vfs.NewMem(), startRig(t, storage.Options{}, Options{Lanes: 1})
 		defer other.close()
-		o := Options{Lanes: 1, CacheBytes: int64(rapid.SampledFrom([]int{1, 4 << 20}).Draw(t, "cache"))}
+		o := Options{Lanes: 1, CacheBytes: int64(rapid.SampledFrom([]int{1, 4 << 20}).Draw(t, "cache")), Knobs: knobs.Default()}
+		o.Knobs.PendingRows = rapid.SampledFrom([]int{1, 20, 4096}).Draw(t, "pending rows")
 		g := startRig(t, storage.Options{FS: fs}, o)
 		defer func() { g.close() }()
 		var m hashModel

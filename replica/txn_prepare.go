@@ -178,10 +178,12 @@ func (g *group) forgetKey(cell []byte) {
 	for i := range g.pending {
 		if row := g.pending[i].key.Row; bytes.Equal(row, cell) || bytes.Compare(row, from) >= 0 && bytes.Compare(row, to) < 0 {
 			g.cost.loaded -= heldCost(g.pending[i].stored)
-			if g.pending[i].dirty && !bytes.Equal(row, cell) { // see setField
-				g.cost.loaded -= budget.PerChangedElement
-			}
 			g.pending[i] = pending{}
+		}
+	}
+	for _, c := range g.changes {
+		if bytes.Equal(c.Row, cell) {
+			g.cost.loaded -= c.Cost
 		}
 	}
 	g.changes = slices.DeleteFunc(g.changes, func(c *collection.Changes) bool { return bytes.Equal(c.Row, cell) })

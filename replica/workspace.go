@@ -85,6 +85,7 @@ func (r *Replica) NewWorkspace(ctx context.Context) *Workspace {
 // Close frees the workspace. The deltas of its keys stay valid.
 func (w *Workspace) Close() {
 	if w.broken || len(w.Keys) > maxReusedRows {
+		*w = Workspace{} // the caller may keep w during its commit, which needs the memory
 		return
 	}
 	w.g.reset()

@@ -1,8 +1,11 @@
 package replica
 
 import (
+	"fmt"
+	"runtime"
 	"testing"
 
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -73,6 +76,36 @@ func TestWorkspaceMergesDeltas(t *testing.T) {
 	}
 	if err := g.install(w.Keys[0]); err != nil || g.get(keyOf(1)).NumFields() != 20 {
 		t.Errorf("the key is %v (%v)", g.get(keyOf(1)), err)
+	}
+}
+
+// The rows of a large transaction take no more memory than it is charged for them.
+func TestChangedFieldsTakeWhatIsCounted(t *testing.T) { // not parallel: it measures the heap
+	const steps, atOnce = 20, 1000
+	g := startRig(t, storage.Options{}, Options{})
+	defer g.close()
+	w := g.NewWorkspace(t.Context())
+	defer w.Close()
+	heapAfterWrites := func(prefix string) int {
+		for step := range steps {
+			names := make([]string, atOnce)
+			for i := range names {
+				names[i] = fmt.Sprint(prefix, step*atOnce+i)
+			}
+			if err := w.Run(g.Minter(), []Update{editOf(keyOf(1), "1", names...)}); err != nil {
+				t.Fatal(err)
+			}
+			w.Keys[0].deltas = nil // they count by their bytes
+		}
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // which empties the pools
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+	before := heapAfterWrites("a")
+	if each := (heapAfterWrites("b") - before) / (steps * atOnce); each > budget.PerChangedElement {
+		t.Errorf("a field takes %d bytes", each)
 	}
 }
 

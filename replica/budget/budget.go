@@ -24,8 +24,10 @@ const (
 	PerQueued = 512
 	// PerElement is for each element of a collection that a command makes.
 	PerElement = 640
-	// PerChangedElement is for each element that a command writes to a large collection. Its row has a cell of its own.
-	PerChangedElement = 1152
+	// PerChangedElement is for each element that a request writes to a large collection, whose row stays in memory until the commit.
+	PerChangedElement = 320
+	// PerRemovedElement is for each element that it removes from one.
+	PerRemovedElement = 160
 	// PerKey is for each key that a transaction has used.
 	PerKey = 1 << 10
 	// PerCall is for each key of one command, such as MSET, in a transaction. It includes PerKey.

@@ -29,6 +29,11 @@ type Changes struct {
 	fields  overlay.Overlay
 	written []fieldWrite // not in fields yet
 
+	hasPacked bool // see packed.go
+	replaced  int  // bytes of the stored rows that packed ones replace
+
+	// Cost is the memory of the changed rows, as package budget estimates it.
+	Cost int
 	// RemovedElements counts the stored elements that were removed or overwritten.
 	RemovedElements int
 
@@ -103,7 +108,7 @@ func (c *Changes) SplitField(row []byte) *version.Cell {
 	return version.FieldCell(c.split[at])
 }
 
-// WriteBatch adds the split fields and the order rows to b. It calls named with each row that
+// WriteBatch adds the split and packed fields and the order rows to b. It calls named with each row that
 // readers look up by name, and so belongs in a Bloom filter. The rows of SetField are newer, and
 // must follow in b.
 func (c *Changes) WriteBatch(b *storage.Batch, named func(row []byte)) {
@@ -114,6 +119,7 @@ func (c *Changes) WriteBatch(b *storage.Batch, named func(row []byte)) {
 			}
 		})
 	}
+	c.writePacked(b, named)
 	c.writeOrder(b)
 }
 

@@ -26,7 +26,8 @@
 //
 // # Writing
 //
-// A lane records its writes in a [Changes], which adds them to the lane's storage batch. The package
+// A lane records its writes in a [Changes], which adds them to the lane's storage batch. A very large
+// batch keeps its rows only there, and encoded (packed.go). The package
 // never commits a batch, and knows nothing of lanes, hints or peers.
 //
 // A head must never be sent to another node or merged as if it were a whole cell. A loaded field

@@ -47,6 +47,7 @@ func drawKnobs(seed uint64) knobs.Knobs {
 		*off = rng.IntN(4) == 0
 	}
 	shrink(&k.ValueRowBytes, 48)
+	shrink(&k.PendingRows, 2)
 	k.SplitBytes = min(k.SplitBytes, k.PagedBytes) // only split collections have pages
 	return k
 }

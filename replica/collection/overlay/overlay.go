@@ -28,8 +28,9 @@ type block struct {
 // Change is the latest state of one row.
 type Change struct {
 	Row, Value []byte
-	Present    bool // false: the row is deleted
-	Stored     bool // the row exists underneath the overlay
+	Present    bool  // false: the row is deleted
+	Stored     bool  // the row exists underneath the overlay
+	Flags      uint8 // the caller's
 
 	storedRank int32 // 1 + the number of stored rows before Row; 0: not looked up yet
 }
@@ -64,7 +65,7 @@ func (o *Overlay) Put(c Change) {
 		old := &b.changes[at.index]
 		o.noteShift(old.Present, c.Present)
 		b.growth -= old.growth()
-		old.Value, old.Present = c.Value, c.Present
+		old.Value, old.Present, old.Flags = c.Value, c.Present, c.Flags
 		b.growth += old.growth()
 		return
 	}
@@ -76,6 +77,18 @@ func (o *Overlay) Put(c Change) {
 		b.changes, b.growth = b.changes[:maxBlock/2], b.growth-upper.growth
 		o.blocks = slices.Insert(o.blocks, at.block+1, upper)
 	}
+}
+
+// Get returns the change of a row, or nil. It is valid until the next Put.
+func (o *Overlay) Get(row []byte) *Change {
+	if len(o.blocks) == 0 {
+		return nil
+	}
+	at, found := o.find(row)
+	if !found {
+		return nil
+	}
+	return &o.blocks[at.block].changes[at.index]
 }
 
 func (o *Overlay) noteShift(wasPresent, present bool) {
