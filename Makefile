@@ -172,6 +172,12 @@ headline: servers build benchtool ## Commands and job queues beside Redis and Kv
 	$(COMPARE) -limiters
 	$(COMPARE) -unsynced
 
+# Commits are built without the compiler's profile, and so is this tree.
+OLD ?= $(shell grep '^[0-9a-f]' $(BLACKBOX)/testdata/previous)
+regress: benchtool ## Find where this tree (or NEW) is worse than the previous release (or OLD), each a binary or a commit; ONLY some cases
+	$(if $(NEW),,go build -o bin/dynaring-new ./cmd/dynaring)
+	bin/bench -regress -beside '$(OLD)' -binary '$(or $(NEW),bin/dynaring-new)' -only '$(ONLY)'
+
 pgo: build benchtool ## Renew cmd/dynaring/default.pgo, the profile by which the compiler optimizes: two minutes
 	bin/bench -pgo cmd/dynaring/default.pgo
 

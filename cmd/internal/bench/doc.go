@@ -12,6 +12,7 @@
 // Imports point down this list:
 //
 //	compare     systems side by side, in turns
+//	regress     where a new program is worse than an old one
 //	commands    kinds of commands on one cluster
 //	operations  bulk loads, backups, joins, repairs, and the paper's figures
 //	endurance   whether results stay right and costs level, while keys age and nodes come and go

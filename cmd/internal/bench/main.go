@@ -89,7 +89,7 @@ func parseFlags(flags *flag.FlagSet, args []string) (m measurement, o measure.Op
 }
 
 func run(m measurement, o measure.Options) (err error) {
-	if _, err := exec.LookPath(o.Binary); err != nil {
+	if _, err := exec.LookPath(o.Binary); err != nil && m.flag != "regress" { // which also takes a commit
 		return fmt.Errorf("-binary: %w; `make build` builds bin/dynaring", err)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
 	"github.com/dynaring/dynaring/cmd/internal/bench/operations"
 	"github.com/dynaring/dynaring/cmd/internal/bench/pgo"
+	"github.com/dynaring/dynaring/cmd/internal/bench/regress"
 	"github.com/dynaring/dynaring/cmd/internal/bench/sites"
 )
 
@@ -56,6 +57,7 @@ var measurements = []measurement{
 	{"footprint", true, short, compare.Footprint, "compare the memory and the disk space for so many `keys`"},
 	{"scripts", false, short, compare.Scripts, "compare short scripts"},
 	{"tls", false, short, compare.TLS, "compare GET and SET over TLS with plain connections"},
+	{"regress", false, pace{rounds: 4}, regress.Compare, "find where -binary is worse than the older -beside; each may be a commit, and -only a list"},
 
 	{"transactions", false, long, commands.Transactions, "measure the latency of transactions, among three nodes and among five"},
 	{"calls", true, long, commands.LongScripts, "measure scripts and MULTIs of up to so many `calls`, and the bulk operations of BullMQ and Bull"},

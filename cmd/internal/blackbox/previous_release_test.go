@@ -1,13 +1,9 @@
 package blackbox
 
 import (
-	"bytes"
 	"errors"
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -47,53 +43,14 @@ func binaryOf(t *testing.T, commit string) string {
 	if commit != previousCommit(t) {
 		testenv.Long(t)
 	}
-	build, _ := releaseBuilds.LoadOrStore(commit, sync.OnceValues(func() (string, error) { return buildRelease(commit) }))
+	build, _ := releaseBuilds.LoadOrStore(commit, sync.OnceValues(func() (string, error) { return launch.BuildCommit(root, commit) }))
 	program, err := build.(func() (string, error))()
-	if errors.Is(err, errNoHistory) {
+	if errors.Is(err, launch.ErrNoCommit) {
 		t.Skip(err)
 	} else if err != nil {
 		t.Fatal(err)
 	}
 	return program
-}
-
-var errNoHistory = errors.New("an earlier release cannot be built: run this test in a full clone")
-
-// buildRelease builds a commit from the repository's history, and keeps the program in the user's
-// cache for all clones.
-func buildRelease(commit string) (string, error) {
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		cache = filepath.Join(root, "bin")
-	}
-	kept := filepath.Join(cache, "dynaring-test", "previous-"+commit[:12]+"-"+runtime.Version())
-	if _, err := os.Stat(kept); err == nil {
-		return kept, nil
-	}
-	if out, err := inRepository("git", "cat-file", "-e", commit+"^{commit}"); err != nil {
-		return "", fmt.Errorf("%w: commit %s: %w: %s", errNoHistory, commit, err, out)
-	}
-	if err := os.MkdirAll(filepath.Dir(kept), 0o755); err != nil {
-		return "", err
-	}
-	source, err := os.MkdirTemp("", "release-")
-	if err != nil {
-		return "", err
-	}
-	defer os.RemoveAll(source)
-	archive := filepath.Join(source, "source.tar")
-	if out, err := inRepository("git", "archive", "--output", archive, commit); err != nil {
-		return "", fmt.Errorf("git archive: %w\n%s", err, out)
-	}
-	if out, err := exec.Command("tar", "-xf", archive, "-C", source).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("tar: %w\n%s", err, out)
-	}
-	// Each process writes to a name of its own, so that several may build at once; the last stays.
-	fresh := fmt.Sprintf("%s.%d", kept, os.Getpid())
-	if err := launch.Build(source, fresh, "previous"); err != nil {
-		return "", err
-	}
-	return kept, os.Rename(fresh, kept)
 }
 
 // previousCommit returns what the file says, without its comments.
@@ -113,12 +70,4 @@ func previousCommit(t *testing.T) string {
 	}
 	t.Fatalf("%s names no commit", previousFile)
 	return ""
-}
-
-// inRepository runs a command in the repository's folder.
-func inRepository(name string, args ...string) (string, error) {
-	cmd := exec.Command(name, args...)
-	cmd.Dir = root
-	out, err := cmd.CombinedOutput()
-	return string(bytes.TrimSpace(out)), err
 }

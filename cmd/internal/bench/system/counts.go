@@ -12,11 +12,14 @@ import (
 )
 
 // Counts are events of all of dynaring's nodes.
-type Counts struct{ Syncs, Writes, Wakeups, Allocations float64 }
+type Counts struct{ Syncs, Writes, Wakeups, Allocations, Messages, Rows float64 }
 
 // Since returns what was added to earlier counts.
 func (c Counts) Since(before Counts) Counts {
-	return Counts{c.Syncs - before.Syncs, c.Writes - before.Writes, c.Wakeups - before.Wakeups, c.Allocations - before.Allocations}
+	return Counts{
+		c.Syncs - before.Syncs, c.Writes - before.Writes, c.Wakeups - before.Wakeups, c.Allocations - before.Allocations,
+		c.Messages - before.Messages, c.Rows - before.Rows,
+	}
 }
 
 // Counts returns the counts of the nodes that answer.
@@ -26,6 +29,8 @@ func (s *System) Counts(ctx context.Context) (sum Counts) {
 		sum.Syncs += numberAfter(metrics, "dynaring_sync_duration_seconds_count")
 		sum.Allocations += numberAfter(metrics, "go_memstats_mallocs_total")
 		sum.Writes += numberAfter(metrics, "dynaring_peer_writes_total")
+		sum.Messages += numberAfter(metrics, "dynaring_peer_frames_total")
+		sum.Rows += numberAfter(metrics, "dynaring_store_read_rows_total")
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", s.Nodes[i].PID()))
 		for _, thread := range threads {
 			status, _ := os.ReadFile(thread)
