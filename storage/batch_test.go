@@ -30,9 +30,9 @@ func TestLargeBatchPinsReplacedRows(t *testing.T) {
 				written <- err
 			}()
 			synctest.Wait()
-			during := s.db.Metrics().Snapshots.Count
+			during := engineOf(s).db.Metrics().Snapshots.Count
 			close(flushes)
-			if err, after := <-written, s.db.Metrics().Snapshots.Count; during != 1 || after != 0 || err != nil {
+			if err, after := <-written, engineOf(s).db.Metrics().Snapshots.Count; during != 1 || after != 0 || err != nil {
 				t.Errorf("sync %v: %d snapshots during the write, and %d after it; %v", sync, during, after, err)
 			}
 		})

@@ -43,7 +43,7 @@ func filled(b *testing.B, fs vfs.FS, flushed bool) *Store {
 		if err := flushMemTable(s); err != nil {
 			b.Fatal(err)
 		}
-		if err := s.db.Compact(b.Context(), []byte{0}, []byte{0xff}, false); err != nil {
+		if err := engineOf(s).db.Compact(b.Context(), []byte{0}, []byte{0xff}, false); err != nil {
 			b.Fatal(err)
 		}
 	}

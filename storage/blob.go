@@ -74,7 +74,7 @@ func diskBytes(m *pebble.Metrics) uint64 {
 func (s *Store) awaitBlobRewrites(ctx context.Context) error {
 	failed := s.guard.compactionFailed.Load()
 	for idle := 0; idle < maxIdlePolls && failed == s.guard.compactionFailed.Load() && !s.refs.isClosed(); idle++ {
-		m := s.db.Metrics()
+		m := engineOf(s).db.Metrics()
 		garbage := float64(m.BlobFiles.ValueSize - m.BlobFiles.ReferencedValueSize)
 		if garbage <= s.separationPolicy().TargetGarbageRatio*float64(m.BlobFiles.ValueSize) {
 			break

@@ -245,7 +245,7 @@ func failBlobFileAt(t *testing.T, at int64, failure error, rewrite bool) (reache
 		t.Error("no blob file was written")
 	}
 	if s.WriteError() == nil {
-		m := s.db.Metrics().BlobFiles
+		m := engineOf(s).db.Metrics().BlobFiles
 		if files := blobFiles(t, mem); len(files) != int(m.LiveCount) || m.ReferencedValueSize < m.ValueSize*9/10 || reached && failure == errIO {
 			t.Errorf("%v at %d: the store goes on with %v, and %+v", failure, at, files, m)
 		}
@@ -296,7 +296,7 @@ func TestBlobFilesAgainstAModel(t *testing.T) {
 			t.Fatal(err)
 		}
 		if rng.IntN(4) == 0 {
-			rewrites += s.db.Metrics().Compact.BlobFileRewriteCount
+			rewrites += engineOf(s).db.Metrics().Compact.BlobFileRewriteCount
 			mem = crash(mem, rng)
 			closeStore(t, s)
 			s = open(t, small(mem))

@@ -105,7 +105,7 @@ func (s *Store) measureTables() {
 		return
 	}
 	defer s.refs.release()
-	tables := tableBytes(s.db.Metrics())
+	tables := tableBytes(engineOf(s).db.Metrics())
 	s.budget.tables.Store(tables)
 	s.budget.compacted.Store(min(s.budget.compacted.Load(), tables))
 }
@@ -142,7 +142,7 @@ func (s *Store) pieceBounds() ([][]byte, error) {
 		return nil, err
 	}
 	defer s.refs.release()
-	levels, err := s.db.SSTables()
+	levels, err := engineOf(s).db.SSTables()
 	var starts [][]byte
 	for _, tables := range levels {
 		for i := range tables {
@@ -177,7 +177,7 @@ func (s *Store) awaitCompaction(ctx context.Context, from, to []byte) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	before, done := s.guard.compactionFailed.Load(), make(chan error, 1)
-	go func() { done <- s.db.Compact(ctx, from, to, false) }()
+	go func() { done <- engineOf(s).db.Compact(ctx, from, to, false) }()
 	for s.guard.compactionFailed.Load() == before {
 		select {
 		case err := <-done:
@@ -196,7 +196,7 @@ func (s *Store) awaitCompaction(ctx context.Context, from, to []byte) error {
 // temporarily take. That compaction is one of the upper levels, or of a bottom table with the
 // tables that overlap it.
 func (s *Store) workingSpace() uint64 {
-	m := s.db.Metrics()
+	m := engineOf(s).db.Metrics()
 	upper, all := min(m.Levels[0].AggregateSize(), int64(m.Levels[0].Sublevels)*s.space.memTable), tableBytes(m)
 	for level := 1; level < len(m.Levels); level++ {
 		size := m.Levels[level].AggregateSize()
@@ -218,7 +218,7 @@ func (s *Store) diskUsage(from, to []byte) (int64, error) {
 		return 0, err
 	}
 	defer s.refs.release()
-	size, err := s.db.EstimateDiskUsage(from, to)
+	size, err := engineOf(s).db.EstimateDiskUsage(from, to)
 	return int64(size), err
 }
 

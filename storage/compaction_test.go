@@ -25,7 +25,7 @@ func TestPebbleTombstonesAreCompacted(t *testing.T) {
 			t.Fatal(err)
 		}
 		from, to := rowkey.SlotRows(slot, slot)
-		it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
+		it, err := engineOf(s).db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 		if err != nil {
 			t.Fatal(err)
 		}

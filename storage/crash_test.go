@@ -27,8 +27,8 @@ import (
 
 const modelRows = 7
 
-// rowsOf names the rows that batch n writes; row "seq" is in every batch.
-func rowsOf(n int) []string {
+// storedRowsOf names the rows that batch n writes; row "seq" is in every batch.
+func storedRowsOf(n int) []string {
 	return []string{"seq", fmt.Sprint("a", n%modelRows), fmt.Sprint("b", n%modelRows), fmt.Sprint("c", n%3)}
 }
 
@@ -36,7 +36,7 @@ func rowsOf(n int) []string {
 // rotated every few batches; every fifth deletes a row.
 func modelBatch(s *Store, n int) *Batch {
 	b := s.NewBatch()
-	for _, name := range rowsOf(n) {
+	for _, name := range storedRowsOf(n) {
 		if name[0] == 'c' && n%5 == 0 {
 			b.Delete(row(name))
 			continue
@@ -55,7 +55,7 @@ func modelBatch(s *Store, n int) *Batch {
 func modelState(n int) (rows map[string]int, floors [modelRows]uint64) {
 	rows = map[string]int{}
 	for i := 1; i <= n; i++ {
-		for _, name := range rowsOf(i) {
+		for _, name := range storedRowsOf(i) {
 			if rows[name] = i; name[0] == 'c' && i%5 == 0 {
 				delete(rows, name)
 			}
@@ -315,7 +315,7 @@ func TestSyncsCoverBufferedBatches(t *testing.T) {
 				fs := vfs.NewCrashableMem()
 				s := opened(t, small(fs))
 				put(t, s, "k", "v", false)
-				if _, buffered := s.buffer.Get(row("k")); !buffered {
+				if _, buffered := engineOf(s).buffer.Get(row("k")); !buffered {
 					t.Fatal("the batch is not buffered")
 				}
 				if err := syncLog(s); err != nil {

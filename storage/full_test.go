@@ -304,7 +304,7 @@ func TestCompactionsGiveWay(t *testing.T) {
 	if _, err := s.compactAll(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}
-	if tables := tableBytes(s.db.Metrics()); tables < keys*size || tables > keys*size*11/10 {
+	if tables := tableBytes(engineOf(s).db.Metrics()); tables < keys*size || tables > keys*size*11/10 {
 		t.Fatalf("%d bytes are left of %d", tables, keys*size)
 	}
 	want(t, s, fmt.Sprint("k", keys-1), string(value))

@@ -89,5 +89,5 @@ func flushMemTable(s *Store) error {
 	if err := s.drain(); err != nil {
 		return err
 	}
-	return s.db.Flush()
+	return engineOf(s).db.Flush()
 }

@@ -17,8 +17,8 @@ func makeFormat2(t *testing.T, fs vfs.FS, key, value string) {
 	s := open(t, small(fs))
 	id := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, s.actorID), s.Actor().Inc)
 	err := errors.Join(
-		s.db.Set([]byte{rowkey.KindIdentity}, id, pebble.Sync),
-		s.db.Set(row(key), storedValue(row(key), []byte(value), HighWater{Legacy: true}), pebble.Sync),
+		engineOf(s).db.Set([]byte{rowkey.KindIdentity}, id, pebble.Sync),
+		engineOf(s).db.Set(row(key), storedValue(row(key), []byte(value), HighWater{Legacy: true}), pebble.Sync),
 	)
 	closeStore(t, s)
 	if err := errors.Join(err, writeMarker(fs, testDir, formatFile, formatLine(formatNoHighWater))); err != nil {

@@ -186,7 +186,7 @@ func (s *Store) raiseFloor(f slotFloor) {
 
 // loadFloors reads all floors.
 func (s *Store) loadFloors() error {
-	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{rowkey.KindFloor}, UpperBound: []byte{rowkey.KindFloor + 1}})
+	it, err := engineOf(s).db.NewIter(&pebble.IterOptions{LowerBound: []byte{rowkey.KindFloor}, UpperBound: []byte{rowkey.KindFloor + 1}})
 	if err != nil {
 		return err
 	}

@@ -25,5 +25,5 @@ func (s *Store) retireOversizedLog() {
 		return
 	}
 	defer s.refs.release()
-	_, _ = s.db.AsyncFlush() // a failure of the disk reaches the guard
+	_, _ = engineOf(s).db.AsyncFlush() // a failure of the disk reaches the guard
 }

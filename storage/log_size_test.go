@@ -38,7 +38,7 @@ func TestOversizedLogIsNotRecycled(t *testing.T) {
 			t.Fatalf("the log is still there after %d attempts", flushes)
 		}
 		s.retireOversizedLog()
-		for s.db.Metrics().MemTable.Count > 1 { // the flush is under way
+		for engineOf(s).db.Metrics().MemTable.Count > 1 { // the flush is under way
 			time.Sleep(time.Millisecond)
 		}
 	}
@@ -61,7 +61,7 @@ func TestManifestFitsTheDisk(t *testing.T) {
 	}
 	for range 200 {
 		b := s.NewBatch()
-		if b.SetMeta(strings.Repeat("k", 1000), []byte("v")); s.Write(b) != nil || s.db.Flush() != nil {
+		if b.SetMeta(strings.Repeat("k", 1000), []byte("v")); s.Write(b) != nil || engineOf(s).db.Flush() != nil {
 			t.Fatal("the batch is not flushed")
 		}
 	}

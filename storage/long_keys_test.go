@@ -32,7 +32,7 @@ var someRow = rapid.Custom(func(t *rapid.T) []byte {
 func setUntruncated(b *Batch, row, value []byte) {
 	stored := make([]byte, len(value)+checksumBytes)
 	encodeValue(stored, row, value, nil)
-	_ = b.p.Set(row, stored, nil)
+	_ = pebbleBatch(b).Set(row, stored, nil)
 }
 
 // Long rows behave like other rows, even among those of format 3.
@@ -90,7 +90,7 @@ func wantScan(t *rapid.T, s *Store, model map[string]string, from, to []byte) {
 // fieldKeys returns the keys that Pebble has for fields.
 func fieldKeys(t *testing.T, s *Store) (keys [][]byte) {
 	t.Helper()
-	it, err := s.buffer.NewIter([]byte{rowkey.KindField}, []byte{rowkey.KindField + 1})
+	it, err := engineOf(s).buffer.NewIter([]byte{rowkey.KindField}, []byte{rowkey.KindField + 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +125,7 @@ func TestLongRowsHaveShortKeys(t *testing.T) {
 		t.Fatalf("the row that is named like another's key: %q, %v", got, err)
 	}
 
-	if err := s.db.Set(keys[0], []byte("this is not what was written"), pebble.NoSync); err != nil {
+	if err := engineOf(s).db.Set(keys[0], []byte("this is not what was written"), pebble.NoSync); err != nil {
 		t.Fatal(err)
 	}
 	_, err := s.Get(long)

@@ -41,7 +41,7 @@ func TestPointReadsSeeTheLastWrite(t *testing.T) {
 				err = s.drain()
 			}
 			if err == nil && depth > 1 {
-				err = s.db.Flush()
+				err = engineOf(s).db.Flush()
 			}
 			if err != nil {
 				t.Fatal(err)

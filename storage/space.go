@@ -214,7 +214,7 @@ const (
 // fitToDisk makes Pebble's tables smaller on a small disk. Compactions write new tables before
 // they remove the old ones, so each must cover only a small part of the disk. That also needs
 // few tables in L0.
-func (t *tableSizes) fitToDisk(po *pebble.Options, disk int64) {
+func fitToDisk(t *tableSizes, po *pebble.Options, disk int64) {
 	if int64(po.MemTableSize) > disk/200 {
 		po.MemTableSize = max(uint64(disk/200), minMemTableBytes)
 		po.L0CompactionThreshold = 4 // but no earlier stall: deletes must go on while compactions lack space

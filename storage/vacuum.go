@@ -153,7 +153,7 @@ func (v *vacuum) pinned() bool {
 		return true
 	}
 	defer v.s.refs.release()
-	was, open := v.snapshot, v.s.db.Metrics().Snapshots
+	was, open := v.snapshot, engineOf(v.s).db.Metrics().Snapshots
 	if v.snapshot = 0; open.Count > 0 {
 		v.snapshot = uint64(open.EarliestSeqNum)
 	}

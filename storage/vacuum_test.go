@@ -82,7 +82,7 @@ func (r *vacuumRig) rounds(n int, busy bool) bool {
 
 func (r *vacuumRig) wantTables(most int64) {
 	r.Helper()
-	if size := tableBytes(r.s.db.Metrics()); size > most {
+	if size := tableBytes(engineOf(r.s).db.Metrics()); size > most {
 		r.Errorf("the tables take %d bytes, want at most %d", size, most)
 	}
 }
@@ -118,7 +118,7 @@ func TestVacuumKeepsTheBudgetWhileBusy(t *testing.T) {
 	t.Parallel()
 	withVacuumRigs(t, func(t *testing.T, r *vacuumRig) {
 		r.write(1, r.value, r.value)
-		if err := r.s.db.Flush(); err != nil { // the tables now take twice rigBytes
+		if err := engineOf(r.s).db.Flush(); err != nil { // the tables now take twice rigBytes
 			t.Fatal(err)
 		}
 		r.s.SetDataLimit(2 * rigBytes)
@@ -140,7 +140,7 @@ func TestVacuumKeepsTheBudgetAfterScatteredOverwrites(t *testing.T) {
 	t.Parallel()
 	withVacuumRigs(t, func(t *testing.T, r *vacuumRig) {
 		r.write(2, r.value, r.value)
-		if err := r.s.db.Flush(); err != nil {
+		if err := engineOf(r.s).db.Flush(); err != nil {
 			t.Fatal(err)
 		}
 		r.s.SetDataLimit(rigBytes)
