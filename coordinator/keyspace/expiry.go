@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // This file produces expiry notifications, for client-side caches and keyspace events. Nothing
@@ -36,7 +37,11 @@ const (
 )
 
 // WatchExpiry turns expiry notifications on or off.
-func (sc *Scanner) WatchExpiry(on bool) { sc.expiries.enable(on, sc.opts.Now().UnixMilli()) }
+func (sc *Scanner) WatchExpiry(on bool) {
+	if sc.expiries.enable(on, sc.opts.Now().UnixMilli()); on {
+		wakeup.Signal(sc.watched)
+	}
+}
 
 // NoteExpiry records the expiries of keys that were just stored here.
 func (sc *Scanner) NoteExpiry(n *wire.ChangeBatch) {
@@ -48,6 +53,10 @@ func (sc *Scanner) NoteExpiry(n *wire.ChangeBatch) {
 
 // Run reports keys as they expire, until ctx ends.
 func (sc *Scanner) Run(ctx context.Context) {
+	select { // most nodes never need the ticker
+	case <-sc.watched:
+	case <-ctx.Done():
+	}
 	var scans sync.WaitGroup
 	defer scans.Wait()
 	ticker := time.NewTicker(expiryTick)

@@ -33,12 +33,13 @@ type Scanner struct {
 	peers    route.Peers
 	replica  *replica.Replica
 	expiries expiryIndex
+	watched  chan struct{} // capacity 1: expiry notifications were turned on
 }
 
 // New returns the Scanner of the node that has the replica r.
 func New(opts Options, router *route.Router, quorums *quorum.Quorums, r *replica.Replica) *Scanner {
 	return &Scanner{
 		opts: opts, log: opts.Logger, router: router, quorums: quorums, peers: router.Peers(), replica: r,
-		expiries: expiryIndex{limit: cmp.Or(opts.ExpiryIndexBytes, defaultExpiryIndexBytes)},
+		expiries: expiryIndex{limit: cmp.Or(opts.ExpiryIndexBytes, defaultExpiryIndexBytes)}, watched: make(chan struct{}, 1),
 	}
 }
