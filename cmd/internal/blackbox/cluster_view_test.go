@@ -45,6 +45,7 @@ func (c *cluster) forwarded() (sum int) {
 // command, whatever the command does to the key.
 func TestClusterClient(t *testing.T) {
 	t.Parallel()
+	schedule(t, few) // a node that a crowd starves is ejected, and then forwards
 	c := startCluster(t, 5)
 	for _, protocol := range []int{2, 3} {
 		rdb := clusterClient(t, c.n(1+protocol), protocol)
