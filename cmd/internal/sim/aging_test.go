@@ -199,9 +199,9 @@ func growths(young, old []reading) (all []string) {
 // seeds have different loads.
 func TestAging(t *testing.T) {
 	var seeds []uint64
-	oneOfEachType := []string{"queue", "capped stream", "renewed string", "expiring fields", "deleted set", "leaderboard"}
+	everyChange := []string{"queue", "renewed string", "deleted set", "leaderboard"}
 	for i, load := range agingLoads {
-		if testenv.IsLong() || slices.Contains(oneOfEachType, load.name) {
+		if testenv.IsLong() || slices.Contains(everyChange, load.name) {
 			seeds = append(seeds, uint64(len(agingLoads)+i))
 		}
 	}

@@ -79,7 +79,7 @@ func TestRandomSites(t *testing.T) {
 func TestRandomScripts(t *testing.T) {
 	seeds := []uint64{2, 17, 31, 24, 59, 23, 47, 53, 37, 11}
 	if !testenv.IsLong() || raceEnabled {
-		seeds = seeds[:4]
+		seeds = seeds[:3]
 	}
 	runSeeds(t, func(seed uint64) Run {
 		r := Draw(seed)
