@@ -166,13 +166,7 @@ func runGrayFault(t *testing.T, nodes int, f grayFault) (r gray.Result, conditio
 			c.coolCaches()
 		}
 		c.settle()
-		for _, s := range slices.Concat(c.nodes, c.nodes) {
-			if conn := s.grayConn(); s == c.n(3) {
-				load.Sick = append(load.Sick, conn)
-			} else {
-				load.Healthy = append(load.Healthy, conn)
-			}
-		}
+		c.addClients(&load)
 		r = load.Run(func() func() {
 			end := f.begin(c)
 			return func() {
@@ -190,6 +184,17 @@ func runGrayFault(t *testing.T, nodes int, f grayFault) (r gray.Result, conditio
 		c.settle()
 	})
 	return r, condition
+}
+
+// addClients gives a load two clients at each node.
+func (c *labCluster) addClients(load *gray.Load) {
+	for _, s := range slices.Concat(c.nodes, c.nodes) {
+		if conn := s.grayConn(); s == c.n(3) {
+			load.Sick = append(load.Sick, conn)
+		} else {
+			load.Healthy = append(load.Healthy, conn)
+		}
+	}
 }
 
 // coolCaches gives n3 keys that it has to read from its disk.

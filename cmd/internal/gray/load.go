@@ -3,6 +3,7 @@ package gray
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,84 +26,122 @@ type Load struct {
 	Value         string        // of a SET
 	Pause         time.Duration // after each request
 	Window        time.Duration // for how long the requests count, after Grace
+	// OwnKeys gives each client its own keys for the updates that commit in one phase. Those of transactions stay shared.
+	OwnKeys bool
 }
 
-// requests are pipelines. In each, # and % stand for random numbers, and $ for the value.
+// requests are pipelines. In each, # and % stand for random numbers, $ for the value, and @ for the key's client.
 var requests = []string{
-	"SET s# $", "GET s#", "INCR n#", "HSET h# f% 1", "DEL d#", "MSET d# 1 d% 2", "MGET d# d%", "XADD x# MAXLEN 10 * f v",
-	"MULTI; INCR m#; INCR m%; EXEC", "RPUSH q# job; BLPOP q# 2", "PUBLISH news #", "SCAN 0 COUNT 5", "SETRANGE cold# 0 x",
+	"SET s# $", "GET s#", "INCR n#@", "HSET h#@ f% 1", "DEL d#@", "MSET d# 1 d% 2", "MGET d# d%", "XADD x#@ MAXLEN 10 * f v",
+	"MULTI; INCR m#; INCR m%; EXEC", "RPUSH q#@ job; BLPOP q#@ 2", "PUBLISH news #", "SCAN 0 COUNT 5", "SETRANGE cold#@ 0 x",
 	"EVAL redis.call('decr',KEYS[1])return(redis.call('incr',KEYS[2])) 2 m# m%",
 }
 
-// Result is what the clients of the healthy nodes have got.
-type Result struct {
-	Rate    float64  // requests a second within the window
-	Errors  []string // of those that began in it
-	Slowest time.Duration
-	Twice   int // numbers that INCR has given to two clients, of any nodes and at any time
+// request is what a client has sent, and what it has got.
+type request struct {
+	line  string
+	sick  bool // it was sent to the sick node
+	began time.Time
+	took  time.Duration
+	reply any
+	err   error
 }
 
-// Run runs the clients, and begins a fault once they are at work. It ends the fault after the window.
-func (l Load) Run(begin func() (end func())) Result {
-	var (
-		mu      sync.Mutex
-		r       Result
-		numbers = map[string]bool{}
-		from    = time.Now().Add(time.Hour)
-		stop    atomic.Bool
-	)
-	client := func(conn Conn, number int) {
-		rng := rand.New(rand.NewPCG(1, uint64(number)))
-		pause := l.Pause
-		if number >= len(l.Healthy) {
-			pause = max(pause, sickPause)
-		}
-		for ; !stop.Load(); time.Sleep(pause) {
-			line := strings.NewReplacer("#", fmt.Sprint(rng.IntN(l.Keys)), "%", fmt.Sprint(rng.IntN(l.Keys))).Replace(requests[rng.IntN(len(requests))])
-			var commands [][]string
-			for command := range strings.SplitSeq(strings.Replace(line, "$", l.Value, 1), ";") {
-				commands = append(commands, strings.Fields(command))
-			}
-			began := time.Now()
-			reply, err := conn(commands...)
-			mu.Lock()
-			if given := fmt.Sprint(line, "=", reply); err == nil && commands[0][0] == "INCR" {
-				if numbers[given] {
-					r.Twice++
-				}
-				numbers[given] = true
-			}
-			if number < len(l.Healthy) && began.After(from) && began.Before(from.Add(l.Window)) {
-				if r.Slowest = max(r.Slowest, time.Since(began)); err == nil {
-					r.Rate += 1 / l.Window.Seconds()
-				} else {
-					r.Errors = append(r.Errors, fmt.Sprintf("%s, %v after the fault: %v", line, (began.Sub(from)+Grace).Round(time.Millisecond), err))
-				}
-			}
-			mu.Unlock()
-			if err != nil {
-				time.Sleep(50 * time.Millisecond)
-			}
-		}
-	}
+// record runs the clients for a second, and then while during runs. It calls that function's result once the clients of
+// the healthy nodes have stopped.
+func (l Load) record(during func() (end func())) []request {
+	var stop atomic.Bool
 	var healthy, sick sync.WaitGroup
-	for i, conn := range l.Healthy {
-		healthy.Go(func() { client(conn, i) })
-	}
-	for i, conn := range l.Sick {
-		sick.Go(func() { client(conn, len(l.Healthy)+i) })
+	byClient := make([][]request, len(l.Healthy)+len(l.Sick))
+	for number, conn := range slices.Concat(l.Healthy, l.Sick) {
+		group, pause := &healthy, l.Pause
+		if number >= len(l.Healthy) {
+			group, pause = &sick, max(pause, sickPause)
+		}
+		group.Go(func() {
+			for rng := rand.New(rand.NewPCG(1, uint64(number))); !stop.Load(); time.Sleep(pause) {
+				r := l.sendRequest(conn, number, rng)
+				r.sick = group == &sick
+				if byClient[number] = append(byClient[number], r); r.err != nil {
+					time.Sleep(50 * time.Millisecond)
+				}
+			}
+		})
 	}
 	time.Sleep(time.Second)
-	end := begin()
-	mu.Lock()
-	from = time.Now().Add(Grace)
-	mu.Unlock()
-	time.Sleep(Grace + l.Window)
+	end := during()
 	stop.Store(true)
 	healthy.Wait()
 	end()
 	sick.Wait()
+	return slices.Concat(byClient...)
+}
+
+func (l Load) sendRequest(conn Conn, client int, rng *rand.Rand) request {
+	owner := ""
+	if l.OwnKeys {
+		owner = fmt.Sprint(":", client)
+	}
+	fill := strings.NewReplacer("#", fmt.Sprint(rng.IntN(l.Keys)), "%", fmt.Sprint(rng.IntN(l.Keys)), "@", owner)
+	r := request{line: fill.Replace(requests[rng.IntN(len(requests))]), began: time.Now()}
+	var commands [][]string
+	for command := range strings.SplitSeq(strings.Replace(r.line, "$", l.Value, 1), ";") {
+		commands = append(commands, strings.Fields(command))
+	}
+	r.reply, r.err = conn(commands...)
+	r.took = time.Since(r.began)
 	return r
+}
+
+// Result is what the clients that are judged have got.
+type Result struct {
+	Rate           float64  // requests a second within the window
+	Errors         []string // of those that began in it
+	Slowest        time.Duration
+	SlowestRequest string
+	Twice          int // numbers that INCR has given to two clients, of any nodes and at any time
+}
+
+// summarize returns the result of a fault that has begun at some time.
+func (l Load) summarize(all []request, fault time.Time, isJudged func(request) bool) (r Result) {
+	numbers := map[string]bool{}
+	for _, q := range all {
+		if given := fmt.Sprint(q.line, "=", q.reply); q.err == nil && strings.HasPrefix(q.line, "INCR") {
+			if numbers[given] {
+				r.Twice++
+			}
+			numbers[given] = true
+		}
+		if !isJudged(q) {
+			continue
+		}
+		text := fmt.Sprintf("%s, sent %v after the fault (to the sick node: %v)", q.line, q.began.Sub(fault).Round(time.Millisecond), q.sick)
+		if q.took > r.Slowest {
+			r.Slowest, r.SlowestRequest = q.took, text
+		}
+		if q.err == nil {
+			r.Rate += 1 / l.Window.Seconds()
+		} else {
+			r.Errors = append(r.Errors, fmt.Sprintf("%s, after %v: %v", text, q.took.Round(time.Millisecond), q.err))
+		}
+	}
+	return r
+}
+
+// Run runs the clients, and begins a lasting fault once they are at work. It ends the fault after the window, and
+// judges the clients of the healthy nodes.
+func (l Load) Run(begin func() (end func())) Result {
+	var fault time.Time
+	all := l.record(func() func() {
+		end := begin()
+		fault = time.Now()
+		time.Sleep(Grace + l.Window)
+		return end
+	})
+	return l.summarize(all, fault, func(q request) bool {
+		at := q.began.Sub(fault) - Grace
+		return !q.sick && at > 0 && at < l.Window
+	})
 }
 
 // Check returns an error if the result is worse than the one with the node dead.

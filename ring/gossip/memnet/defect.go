@@ -12,6 +12,8 @@ type Defect struct {
 	Large bool
 	// Loss is the share of packets and segments that are lost. A stream sends its segment again, as TCP does.
 	Loss float64
+	// Until ends a burst of Loss: a segment that is sent again after it arrives. Zero: the loss lasts.
+	Until time.Time
 }
 
 const (
@@ -35,8 +37,8 @@ func (c *Conn) blockedLocked() bool {
 
 // retransmissionsLocked returns how much later a segment arrives because of loss.
 func (c *Conn) retransmissionsLocked() (late time.Duration) {
-	loss := c.net.linkLocked(c.local.name, c.remote.name).defect.Loss
-	for wait := retransmitAfter; loss > 0 && c.out.rng.Float64() < loss; wait *= 2 {
+	d := c.net.linkLocked(c.local.name, c.remote.name).defect
+	for wait := retransmitAfter; d.Loss > 0 && (d.Until.IsZero() || late < time.Until(d.Until)) && c.out.rng.Float64() < d.Loss; wait *= 2 {
 		late += wait
 	}
 	return late
