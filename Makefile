@@ -205,8 +205,8 @@ scale: ## Rings and gossip of a cluster of MEMBERS (1000), as in docs/design/rin
 	go test -vet=off -count=1 -v -timeout 3h -run '^TestScaleOfARing$$' ./ring/gossip -gossip.members $(or $(MEMBERS),1000) -gossip.partitions 16384
 	GOMEMLIMIT=19GiB GOGC=50 go test -vet=off -count=1 -v -timeout 3h -run '^TestScale$$' ./ring/gossip -gossip.members $(or $(MEMBERS),1000) -gossip.partitions 1024
 
-gray: ## Have one of three or five real nodes fail in each of many ways, and print the table of docs/design/failures.md: needs root, and ten minutes
-	DYNARING_TEST_LEVEL=long go test -vet=off -count=1 -v -timeout 1h -run '^TestGrayFailure$$' $(BLACKBOX)
+gray: ## Have one of three or five real nodes fail in each of many ways, briefly and for good, and print the tables of docs/design/failures.md: needs root, and twenty minutes
+	DYNARING_TEST_LEVEL=long go test -vet=off -count=1 -v -timeout 1h -run '^Test(Hiccups|GrayFailure)$$' $(BLACKBOX)
 
 versions: ## How many versions reads see while nodes fail, for VERSIONTIME (10m)
 	DYNARING_TEST_VERSIONS=$(VERSIONTIME) go test -count=1 -v -timeout 24h -run TestVersionsSeen $(BLACKBOX)

@@ -23,6 +23,8 @@ import (
 type agreeable struct{ same []byte }
 
 func (agreeable) Up(string) bool                   { return true }
+func (agreeable) MayBePaused(string) bool          { return false }
+func (agreeable) ContactEpoch() int64              { return 0 }
 func (agreeable) Presence(string) peer.Presence    { return peer.Running }
 func (agreeable) Speaks(string, peer.Version) bool { return true }
 func (a agreeable) Call(_ string, _ peer.Class, kind uint8, _ []byte, _ time.Time, done func(peer.Reply)) {

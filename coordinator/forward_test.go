@@ -287,9 +287,8 @@ func TestBusyOwnerIsWaitedFor(t *testing.T) {
 		r.setSync(owner.name, took)
 		began := time.Now()
 		reply, err := out.incr("k")
-		var lost *route.UncertainError // or the owner itself says so
-		if took := time.Since(began); !errors.As(err, &lost) && !strings.HasPrefix(reply, "UNCERTAIN") || took > route.DefaultTimeout+reportDelayEvery {
-			t.Fatalf("%s, %v after %v", reply, err, took)
+		if waited := time.Since(began); reply != "4" || err != nil || waited > took+reportDelayEvery { // a stalled sync is waited for too
+			t.Fatalf("%s, %v after %v", reply, err, waited)
 		}
 		if !out.Degraded(owner.name) {
 			t.Error("its disk hangs, and it is not passed over")

@@ -16,18 +16,15 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// A timeout says nothing about a peer if this process was paused while it waited.
+// A timeout says nothing about a peer: this process may have been paused while it waited.
 func TestOwnPauseBlamesNobody(t *testing.T) {
-	for _, paused := range []bool{true, false} {
-		bubble(t, 3, Options{PausedSince: func(time.Time) bool { return paused }}, func(r *rig) {
-			owners := r.list("k").Owners
-			n := r.nodes[owners[0]]
-			n.Observe(owners[1], peer.KindApply, time.Now().Add(-time.Minute), peer.ErrTimeout)
-			if n.Degraded(owners[1]) == paused {
-				t.Errorf("paused: %v, and the peer is passed over: %v", paused, paused)
-			}
-		})
-	}
+	bubble(t, 3, Options{}, func(r *rig) {
+		owners := r.list("k").Owners
+		n := r.nodes[owners[0]]
+		if n.Observe(owners[1], peer.KindApply, time.Now().Add(-time.Minute), peer.ErrTimeout); n.Degraded(owners[1]) {
+			t.Error("the peer is passed over")
+		}
+	})
 }
 
 // A reachable node whose disk hangs is degraded after the first timeout. No request waits for
@@ -39,7 +36,7 @@ func TestHangingDiskDegradesNode(t *testing.T) {
 		r.setSync(sick, 3*time.Second)
 		all := put("k", "v")
 		all.W = 3
-		if w := n.write(all); w[0].Err != nil { // covered once it has failed a probe
+		if w := n.write(all); w[0].Err != nil { // covered once it is degraded
 			t.Fatal(w[0].Err)
 		}
 		time.Sleep(route.DefaultTimeout)
@@ -78,7 +75,7 @@ func TestHangingDiskDegradesNode(t *testing.T) {
 	})
 }
 
-// A degraded node that goes down is probed when it is back, and not used before.
+// A degraded node that goes down is not used when it is back, while its disk still hangs.
 func TestDegradedStaysSoWhileDown(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		p := r.list("k")
@@ -89,7 +86,7 @@ func TestDegradedStaysSoWhileDown(t *testing.T) {
 		}
 		time.Sleep(route.DefaultTimeout)
 		r.setDown(sick, true)
-		time.Sleep(5 * probeEvery)
+		time.Sleep(3 * degradedFor)
 		r.setDown(sick, false)
 		if !n.Degraded(sick) {
 			t.Fatal("it is used, though its disk hangs")
@@ -109,6 +106,11 @@ func TestSlowCoordinatorIsDegraded(t *testing.T) {
 		p := r.list("k")
 		sick, n := r.nodes[p.Owners[0]], r.nodes[p.Fallbacks()[0]]
 		r.setSync(sick.name, 3*time.Second)
+		if reply, err := n.incr("k"); reply != "1" || err != nil {
+			t.Fatalf("a coordinator whose disk stalls answers %q, %v", reply, err)
+		}
+		time.Sleep(5 * time.Second)
+		r.setSync(sick.name, 8*time.Second)
 		if reply, err := n.incr("k"); err != nil || !strings.HasPrefix(reply, "UNCERTAIN") {
 			t.Fatalf("a coordinator whose disk hangs answers %q, %v", reply, err)
 		}
@@ -123,7 +125,7 @@ func TestSlowCoordinatorIsDegraded(t *testing.T) {
 			if reply, err := n.incr("k"); err != nil || strings.HasPrefix(reply, "UNCERTAIN") || time.Since(began) > route.FairWait {
 				t.Fatal(time.Since(began), reply, err)
 			}
-			time.Sleep(probeEvery)
+			time.Sleep(degradedFor / 2)
 		}
 		r.setSync(sick.name, 0)
 		time.Sleep(5 * time.Second)
@@ -240,7 +242,7 @@ func TestOwnHangIsRoutedAround(t *testing.T) {
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(probeEvery)
+		time.Sleep(degradedFor)
 		if to, err := n.Route(key("k").Slot, command.Blind); to != "" || err != nil {
 			t.Fatal(to, err)
 		}

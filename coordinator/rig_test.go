@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/outlier"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -46,6 +47,7 @@ type rig struct {
 
 	tracer     *tracer      // sees every call; nil: none does
 	replyBytes atomic.Int64 // of all calls
+	stores     sync.Map     // by node
 
 	ahead map[string]time.Duration // how far each node's own clock is; nil: they share one
 
@@ -160,7 +162,8 @@ func (r *rig) start(ctx context.Context, name string, opts Options, table *ring.
 		clock = hlc.NewClock(func() time.Time { return time.Now().Add(r.ahead[name]) })
 	}
 	n.replica = replica.New(replica.Options{Store: store, Clock: clock, Lanes: 2, CacheBytes: cache, HintLimit: r.hintLimit, RequestMemory: r.requestMemory})
-	opts.Self = name
+	r.stores.Store(name, store)
+	opts.Self, opts.Health = name, checks{new(outlier.Detector), link{r, name}}
 	n.opts = opts
 	n.Coordinator = New(opts, n.replica, link{r, name}, n)
 	n.SetExecutor(n.execute)

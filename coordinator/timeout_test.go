@@ -47,9 +47,9 @@ func TestMomentOfSilence(t *testing.T) {
 	})
 }
 
-// An owner that needs a read repair while its disk hangs gives the command back. Another owner
-// runs it, and the first one is degraded.
-func TestStuckOwnerGivesBack(t *testing.T) {
+// An owner that needs a read repair while its disk hangs does not wait for the sync. The other owners
+// are its quorum, and it is degraded.
+func TestStuckOwnerGoesOn(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		do := r.client()
 		out, p := r.outsider("k")

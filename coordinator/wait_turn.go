@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/budget"
@@ -116,7 +115,7 @@ func (w *Waiter) attempt(ctx context.Context, p *Pipeline, i int) (command.Reply
 		return decoded(p.MultiKey(ctx, w.cmd, a.Request))
 	}
 	reply, err := w.popOne(ctx, p, a.Request)
-	if budget.IsRefusal(err) || route.IsEjection(err) { // one phase takes less memory, and no lock
+	if budget.IsRefusal(err) { // one phase takes less memory
 		reply, err = p.MultiKey(ctx, w.cmd, a.Request)
 	}
 	return decoded(reply, err)

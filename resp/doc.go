@@ -13,6 +13,7 @@
 //	maxdata.go      admission control for max-data; key_usage.go records the uses of keys
 //	transaction.go  runs the commands of a MULTI or a script in a transaction; scripts.go gathers
 //	                scripts that may share one
+//	delegation.go   has another node run them while this one is ejected, through package delegate
 //	multikey.go     commands that treat several keys together, such as RENAME and SUNION
 //	merge.go        merges the replies for the keys of MGET, DEL and their like
 //	reply.go        encodes the replies, and streams large ones

@@ -26,6 +26,7 @@ import (
 	"github.com/dynaring/dynaring/resp/script/scriptstore"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/outlier"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/hlc"
@@ -258,6 +259,8 @@ func (n *fakeNode) Forward(ctx context.Context, node string, x *forward.Exec) {
 }
 
 func (n *fakeNode) MayBeBulk(wire.Key) bool { return false }
+
+func (n *fakeNode) Ejection() outlier.Ejection { return outlier.Ejection{} }
 
 func (n *fakeNode) ReachesOtherSite() bool { return false }
 

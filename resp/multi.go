@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/budget"
+	"github.com/dynaring/dynaring/resp/delegate"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/resp/topology"
@@ -150,6 +151,11 @@ func execMulti(b *batch, _ [][]byte) any {
 		return command.ErrCrossSlot
 	}
 	b.AuthorizeQueued(t.commands)
+	if b.mayDelegate() {
+		if replies := b.delegate(delegate.Request{IsMulti: true, Watched: keys}, t.commands...); replies != nil {
+			return proto.Encoded(replies[0])
+		}
+	}
 	undoTracking := b.trackQueued(t.commands)
 	// The reply is not streamed if CLIENT REPLY drops it, which is done as a whole, or if
 	// pushes could come between its parts.

@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/resp/acl/aclcmd"
+	"github.com/dynaring/dynaring/resp/delegate"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/lua"
 	"github.com/dynaring/dynaring/resp/output"
@@ -36,6 +37,9 @@ type Options struct {
 	Cluster dispatch.Cluster // required
 
 	Feed dispatch.ChangeFeed // required
+
+	// Delegate takes the transactions of the clients while this node is ejected.
+	Delegate delegate.Client
 
 	// NotJoined returns the error for clients while the node is not a member; nil: ring.ErrLoading.
 	NotJoined func() error

@@ -39,7 +39,10 @@ func (b *batch) runJobs() {
 	if b.jobs = nil; b.closeIfKilled() {
 		return
 	}
-	if len(jobs) == 1 || !b.s.scripts.RunBatch(&b.Caller, jobs) {
+	if len(jobs) > 1 && b.mayDelegate() && b.delegateJobs(jobs) {
+		return
+	}
+	if len(jobs) == 1 || b.mayDelegate() || !b.s.scripts.RunBatch(&b.Caller, jobs) {
 		for _, j := range jobs {
 			b.runAlone(j)
 		}
@@ -53,7 +56,7 @@ func (b *batch) runJobs() {
 
 // runAlone runs and answers a script apart from the others of its pipeline.
 func (b *batch) runAlone(j *script.Job) {
-	b.runNow(j.Command, j.Args, func(c *dispatch.Caller, _ [][]byte) any { return b.s.scripts.Run(c, j) })
+	b.runLocking(j.Command, j.Args, func(c *dispatch.Caller, _ [][]byte) any { return b.s.scripts.Run(c, j) })
 }
 
 // RunShipped is the node's [txn.ScriptHost].

@@ -15,15 +15,13 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
-// scripted is a peerState that a golden file sets. By default a node is Healthy, and
-// makes no progress.
+// scripted is a peerState that a golden file sets. By default a node is Healthy.
 type scripted struct {
 	stand map[string]route.Health
-	get   map[string]bool
 }
 
 func newScripted() *scripted {
-	return &scripted{map[string]route.Health{}, map[string]bool{}}
+	return &scripted{map[string]route.Health{}}
 }
 
 // hear applies a line that describes a node, and reports whether the line is one.
@@ -33,8 +31,6 @@ func (s *scripted) hear(node, what string) bool {
 		s.stand[node] = route.Unreachable
 	case "is degraded":
 		s.stand[node] = route.Degraded
-	case "is busy":
-		s.get[node] = true
 	default:
 		return false
 	}
@@ -47,10 +43,9 @@ func (s *scripted) Health(node string) route.Health {
 	}
 	return route.Healthy
 }
-func (s *scripted) Bypassed(node string) bool                 { return s.Health(node) <= route.Degraded }
-func (s *scripted) Progressing(node string, _ time.Time) bool { return s.get[node] }
-func (s *scripted) HedgeDelay(string, uint8) time.Duration    { return 20 * time.Millisecond }
-func (s *scripted) CanProxy(origin, node string) bool         { return origin != "" && origin != node }
+func (s *scripted) Bypassed(node string) bool              { return s.Health(node) <= route.Degraded }
+func (s *scripted) HedgeDelay(string, uint8) time.Duration { return 20 * time.Millisecond }
+func (s *scripted) CanProxy(origin, node string) bool      { return origin != "" && origin != node }
 
 // nodesOf returns the nodes that an argument of a golden file lists.
 func nodesOf(d *datadriven.TestData, key string) []string {
@@ -117,10 +112,6 @@ func TestCopies(t *testing.T) {
 				}
 				k.decideResult()
 				say(line, more)
-				continue
-			}
-			if line == "time is over" {
-				fmt.Fprintf(&out, "%s: promising %v\n", line, k.mayStillSucceed(now, o))
 				continue
 			}
 			if o.hear(who, what) {

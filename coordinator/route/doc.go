@@ -19,9 +19,10 @@
 // A request begins once the admission windows of the nodes that it needs have room. Until then its
 // client waits, and nothing more is read from that client. A node that is slow but makes progress
 // is busy: requests wait for it beyond their deadline, up to wire.MaxBusy, and it is never degraded
-// for being late.
+// for being late. A node that is silent or stuck gets no new requests if others can serve them. But what only it can
+// answer waits for peer.MaxHiccup, because a pause looks like a failure until it ends.
 //
-// A node whose disk is full, fails or hangs is degraded until it answers a probe. It runs no
+// A node whose disk is full, fails or hangs is degraded while its health checks say so. It runs no
 // commands. It is still sent the cells that it owns, but a fallback gets a hint at once. A node that package
 // outlier has ejected counts as degraded too, but keeps its place in quorums.
 //

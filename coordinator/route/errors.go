@@ -28,7 +28,7 @@ const ErrOneSite = command.Fault("UNCERTAIN the write is stored in this site, bu
 const ErrNoOtherSite = command.Fault("NOQUORUM no other site can be reached: nothing was popped, try again or use DQUORUM SITES 1")
 
 // MaxReroutes is how often a command that was not started is sent to another node.
-const MaxReroutes = 2
+const MaxReroutes = 4
 
 // NotStarted reports whether an error says that this node has stored nothing of an operation
 // and cannot run it now, so that another node may. That includes a damaged local row: a write
@@ -52,7 +52,7 @@ func RefusedLocally(err error) bool {
 // a read, fewer than Need replicas answered, or no owner did and the fallbacks hold nothing.
 type NoQuorumError struct {
 	// Op is what failed: "read", "write", "check" (the read before a write), "transaction" (locking
-	// or preparing), "route", "scan", "count", or "ejected" if this node has not begun it for that reason.
+	// or preparing), "route", "scan" or "count".
 	Op   string
 	Need int // nodes needed
 	Got  int // nodes that could be reached, or answered
@@ -67,8 +67,6 @@ type NoQuorumError struct {
 // Error says what was needed and what there was.
 func (e *NoQuorumError) Error() string {
 	switch {
-	case e.Op == "ejected":
-		return "nothing was done, use another node: this one is ejected, because " + e.Why
 	case e.Op == "write":
 		return fmt.Sprintf("%d of the %d nodes needed for the write can be reached: nothing was stored, try again", e.Got, e.Need)
 	case e.Op == "transaction" && e.Why != "":
@@ -87,12 +85,6 @@ func (e *NoQuorumError) Error() string {
 		return "no owner of the key answered, and the others keep nothing of it, try again"
 	}
 	return fmt.Sprintf("%d of the %d nodes needed for the %s answered, try again", e.Got, e.Need, e.Op)
-}
-
-// IsEjection reports whether err is a [Router.EjectedError].
-func IsEjection(err error) bool {
-	e, ok := errors.AsType[*NoQuorumError](err)
-	return ok && e.Op == "ejected"
 }
 
 // UncertainError says that fewer than W nodes have acknowledged a write. The write may yet take

@@ -1,62 +1,27 @@
 package route
 
 import (
-	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
-// degradedSet agrees with a model: a node is degraded from its failure until it is removed, and
-// is probed about every probeEvery.
-func TestDegradedSet(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		var h degradedSet
-		h.init()
-		now := time.Now()
-		failed := map[string]bool{}
-		probed := map[string]time.Time{}
-		for range rapid.IntRange(1, 40).Draw(t, "steps") {
-			node := fmt.Sprint("n", rapid.IntRange(1, 3).Draw(t, "node"))
-			switch rapid.IntRange(0, 2).Draw(t, "what") {
-			case 0:
-				if news := h.add(node, now, true); news == failed[node] {
-					t.Fatalf("%s failed, news: %v", node, news)
-				}
-				if !failed[node] {
-					failed[node], probed[node] = true, now
-				}
-			case 1:
-				h.remove(node)
-				delete(failed, node)
-			default:
-				now = now.Add(time.Duration(rapid.Int64Range(0, int64(probeEvery)).Draw(t, "later")))
-				nodes, next := h.dueProbes(now)
-				for _, n := range nodes {
-					if !failed[n] || now.Sub(probed[n]) < probeEvery {
-						t.Fatalf("%s is probed after %v", n, now.Sub(probed[n]))
-					}
-					probed[n] = now
-				}
-				if next.IsZero() != (len(failed) == 0) || next.Sub(now) > probeEvery {
-					t.Fatalf("next after %v, %v failed", next.Sub(now), failed)
-				}
-				for n := range failed {
-					if now.Sub(probed[n]) >= probeEvery {
-						t.Fatalf("%s was not probed for %v", n, now.Sub(probed[n]))
-					}
-				}
+// A node is avoided for degradedFor after each failure, and failures that follow each other are one outage.
+func TestStoreFailures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s storeFailures
+		for i, after := range []time.Duration{0, 0, outageEndsAfter / 2, outageEndsAfter / 2, outageEndsAfter} {
+			time.Sleep(after)
+			if isFirst := s.add("n1"); isFirst != (i == 0 || after == outageEndsAfter) {
+				t.Errorf("failure %d begins an outage: %v", i, isFirst)
 			}
-			for i := range 4 {
-				if n := fmt.Sprint("n", i); h.contains(n) != failed[n] {
-					t.Fatalf("%s: passed over %v", n, h.contains(n))
-				}
+			if time.Sleep(degradedFor - 1); !s.isRecent("n1", degradedFor) || s.isRecent("n2", degradedFor) {
+				t.Errorf("after failure %d, the wrong node is avoided", i)
 			}
-			if h.count() != len(failed) {
-				t.Fatal(h.count(), failed)
+			if time.Sleep(1); s.isRecent("n1", degradedFor) {
+				t.Errorf("failure %d is not forgotten", i)
 			}
 		}
 	})
@@ -67,22 +32,20 @@ func TestCannotStore(t *testing.T) {
 	code := func(c peer.Code) error { return &peer.RemoteError{Code: c} }
 	for _, c := range []struct {
 		err  error
-		took time.Duration
 		want bool
 	}{
-		{peer.ErrTimeout, FairWait, true},
-		{peer.ErrTimeout, FairWait - 1, false}, // it was not given the time
-		{peer.ErrLost, time.Second, false},
-		{code(peer.CodeFailed), 0, true},
-		{code(peer.CodeRefused), 0, true},
-		{code(peer.CodeOverloaded), 0, false},
-		{code(peer.CodeStale), 0, false},
-		{code(peer.CodeHintsFull), 0, false},
-		{code(peer.CodeClosed), 0, false},
-		{code(peer.CodeLoading), 0, false},
+		{peer.ErrTimeout, false}, // it may be busy
+		{peer.ErrLost, false},
+		{code(peer.CodeFailed), true},
+		{code(peer.CodeRefused), true},
+		{code(peer.CodeOverloaded), false},
+		{code(peer.CodeStale), false},
+		{code(peer.CodeHintsFull), false},
+		{code(peer.CodeClosed), false},
+		{code(peer.CodeLoading), false},
 	} {
-		if got := cannotStore(c.err, c.took); got != c.want {
-			t.Errorf("%v after %v: %v", c.err, c.took, got)
+		if got := refusesToStore(c.err); got != c.want {
+			t.Errorf("%v: %v", c.err, got)
 		}
 	}
 }

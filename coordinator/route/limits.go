@@ -2,6 +2,7 @@ package route
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
@@ -11,8 +12,8 @@ import (
 // This file has the time limits of requests, and the waits for nodes that are briefly
 // unreachable.
 
-// Limits are a request's time limits. It fails at Deadline, unless the nodes that it needs are
-// busy but making progress: then it fails at Last.
+// Limits are a request's time limits. By Deadline it turns to other nodes, if there are any. It waits
+// until Last for nodes that it needs, and that are busy or have a hiccup.
 type Limits struct {
 	StartBy  time.Time // a forwarded request must not begin later; zero: a local client sent it
 	Deadline time.Time
@@ -105,8 +106,14 @@ const (
 	LongOutage = time.Second
 )
 
-// AwaitReachable waits, for at most ReconnectGrace, until need of a slot's owners and hintHolders
-// can be reached. It does not wait once the shortage has lasted for LongOutage.
+// AnyMayBePaused reports whether some member has fallen silent so recently that it may return in a moment.
+func (rt *Router) AnyMayBePaused() bool {
+	r := rt.Ring()
+	return r != nil && slices.ContainsFunc(r.Names(), rt.peers.MayBePaused)
+}
+
+// AwaitReachable waits until need of a slot's owners and hintHolders can be reached. It waits for as long as an owner
+// may only be paused. Otherwise it waits for ReconnectGrace, and not at all once the shortage has lasted for LongOutage.
 func (rt *Router) AwaitReachable(ctx context.Context, p *ring.Preference, hintHolders func(*ring.Preference) []string, need int) {
 	for began := time.Now(); ; {
 		if rt.CountReachable(need, p.Owners) >= need || rt.CountReachable(need, p.Owners, hintHolders(p)) >= need {
@@ -117,7 +124,8 @@ func (rt *Router) AwaitReachable(ctx context.Context, p *ring.Preference, hintHo
 		}
 		now := time.Now()
 		rt.shortSince.CompareAndSwap(0, now.UnixNano())
-		if now.Sub(began) >= ReconnectGrace || now.UnixNano()-rt.shortSince.Load() >= int64(LongOutage) || ctx.Err() != nil {
+		lasts := now.Sub(began) >= ReconnectGrace || now.UnixNano()-rt.shortSince.Load() >= int64(LongOutage)
+		if lasts && !slices.ContainsFunc(p.Owners, rt.peers.MayBePaused) || now.Sub(began) >= wire.MaxBusy || ctx.Err() != nil {
 			return
 		}
 		select {

@@ -22,14 +22,17 @@ const (
 )
 
 // AwaitReroute reports whether a request that has failed with err is to be routed again: it has
-// missed its quorum because nodes have different rings. The last try went by the ring routedBy, and
-// the first one began at began. Unless this node has a newer ring already, AwaitReroute first pauses.
+// missed its quorum because nodes have different rings, or may only be paused. The last try went by the ring
+// routedBy, and the first one began at began. Unless this node has a newer ring already, AwaitReroute first pauses.
 func (rt *Router) AwaitReroute(ctx context.Context, err error, routedBy *ring.Ring, began time.Time) bool {
 	missed, ok := errors.AsType[*NoQuorumError](err)
 	switch {
 	case !ok || ctx.Err() != nil:
 		return false
 	case rt.Ring() != routedBy:
+		return true
+	case !missed.NotOwner && time.Since(began) < wire.MaxBusy && rt.AnyMayBePaused():
+		time.Sleep(PollInterval)
 		return true
 	case !missed.NotOwner || time.Since(began) >= RingPatience:
 		return false

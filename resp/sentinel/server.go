@@ -38,8 +38,8 @@ type Options struct {
 	Version string
 	// CheckPassword returns the error for a client at addr that sends a wrong password.
 	CheckPassword func(ctx context.Context, addr, user string, password []byte) error
-	// Tell gives news to [Server.Hear] at other nodes. It waits only briefly.
-	Tell func(ctx context.Context, nodes []string, news []byte)
+	// Tell gives the news of [Server.AppendNews] to [Server.Hear] at other nodes. It waits only briefly.
+	Tell func(ctx context.Context, nodes []string)
 	// MaxConns is how many clients may be connected. Beyond it, the oldest connection of the
 	// address that has most is closed.
 	MaxConns int

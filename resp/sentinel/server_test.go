@@ -56,7 +56,7 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	f := &fixture{ln: &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}, Server: New(Options{
 		Names: []string{"mymaster", "jobs"}, Version: "7.0.15", MaxConns: 100, Logger: slog.New(slog.DiscardHandler),
-		Tell: func(context.Context, []string, []byte) {},
+		Tell: func(context.Context, []string) {},
 		CheckPassword: func(_ context.Context, _, _ string, password []byte) error {
 			if string(password) != "secret" {
 				return command.Fault("WRONGPASS")
@@ -154,9 +154,10 @@ func TestNamesSpreadAndAreLimited(t *testing.T) {
 	t.Parallel()
 	options := Options{Names: []string{"own"}, Logger: slog.New(slog.DiscardHandler)}
 	told, restarted := New(options), New(options)
-	options.Tell = func(_ context.Context, nodes []string, news []byte) {
+	var asked *Server
+	options.Tell = func(_ context.Context, nodes []string) {
 		if slices.Equal(nodes, []string{"n2"}) {
-			told.Hear(news)
+			told.Hear(asked.AppendNews(nil))
 		}
 	}
 	asked, v := New(options), &View{Self: node(1), Ready: nodes(1, 2)}

@@ -32,6 +32,20 @@ func (l *Peers) Up(name string) bool {
 	return p != nil && p.Up(name)
 }
 
+// MayBePaused is [peer.Peers.MayBePaused].
+func (l *Peers) MayBePaused(name string) bool {
+	p := l.now.Load()
+	return p != nil && p.MayBePaused(name)
+}
+
+// ContactEpoch is [peer.Peers.ContactEpoch].
+func (l *Peers) ContactEpoch() int64 {
+	if p := l.now.Load(); p != nil {
+		return p.ContactEpoch()
+	}
+	return 0
+}
+
 // Speaks reports whether a peer is connected with at least protocol version v.
 func (l *Peers) Speaks(name string, v peer.Version) bool {
 	p := l.now.Load()

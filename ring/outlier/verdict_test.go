@@ -2,10 +2,13 @@ package outlier
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // site is judges that exchange their messages at once.
@@ -13,6 +16,8 @@ type site struct {
 	names  []string
 	judges []*judge
 	copies int
+	idle   bool                    // there are no ordinary requests
+	most   int                     // health checks that any node has sent in a round
 	late   func(from, to int) bool // the health check is answered in a later round
 	cut    func(from, to int) bool // it cannot be sent
 	own    func(node int) selfCheck
@@ -27,14 +32,13 @@ func newSite(nodes, copies int) *site {
 		s.restart(i, uint64(i+1))
 	}
 	s.heal()
-	s.run(1)
+	s.run(4 + nodes/2)
 	return s
 }
 
 func (s *site) restart(node int, start uint64) {
 	s.judges[node] = &judge{start: start, members: map[string]*member{}}
-	s.judges[node].setMembers(s.names)
-	delete(s.judges[node].members, s.names[node])
+	s.judges[node].setMembers(circleFrom(s.names[node], s.names))
 }
 
 func (s *site) heal() {
@@ -42,25 +46,43 @@ func (s *site) heal() {
 	s.late, s.cut, s.own = never, never, func(int) selfCheck { return selfCheck{} }
 }
 
+func (s *site) messageOf(from, to int) message {
+	sent, _ := decodeMessage(new(s.judges[from].messageFor(s.judges[from].members[s.names[to]])).encode(true))
+	return sent
+}
+
+// sendChecks is one node's part of a round.
+func (s *site) sendChecks(from int) {
+	j, sent := s.judges[from], 0
+	for name, m := range j.members {
+		m.up = !s.cut(from, slices.Index(s.names, name))
+	}
+	for _, c := range j.planRound() {
+		to, m := slices.Index(s.names, c.name), j.members[c.name]
+		question, asker := s.messageOf(from, to), s.judges[to].members[s.names[from]]
+		s.judges[to].hear(asker, question)
+		j.hearAnswer(m, question.report, s.messageOf(to, from))
+		asker.asked, m.waiting, m.inTime, m.quick = true, false, !s.late(from, to), !s.late(from, to)
+		sent += 1 + c.repeats
+	}
+	s.most = max(s.most, sent)
+	for name, m := range j.members {
+		switch {
+		case s.idle || !m.up:
+			m.noteEvidence(peer.Evidence{})
+		case s.late(from, slices.Index(s.names, name)):
+			m.noteEvidence(peer.Evidence{Slow: true, Silence: round})
+		default:
+			m.noteEvidence(peer.Evidence{Quick: true})
+		}
+	}
+}
+
 // run runs rounds, and returns the nodes that are ejected afterwards.
 func (s *site) run(rounds int) string {
-	deliver := func(from, to int) *member {
-		sent, _ := decodeMessage(new(s.judges[from].messageFor(s.judges[from].members[s.names[to]])).encode(true))
-		m := s.judges[to].members[s.names[from]]
-		s.judges[to].hear(m, sent)
-		return m
-	}
 	for range rounds {
-		for from, j := range s.judges {
-			for to, name := range s.names {
-				if m := j.members[name]; m != nil {
-					if m.up = !s.cut(from, to); m.up {
-						deliver(from, to).asked = true
-						deliver(to, from)
-						m.answered, m.inTime, m.quick = true, !s.late(from, to), !s.late(from, to)
-					}
-				}
-			}
+		for from := range s.judges {
+			s.sendChecks(from)
 		}
 		for i, j := range s.judges {
 			j.endRound(s.own(i), s.copies)
@@ -180,16 +202,48 @@ func TestEnoughStayInService(t *testing.T) {
 	})
 }
 
+// At any size, a healthy node sends one health check in a round, and no fault takes it beyond its budget. All members
+// still learn of a verdict, and of its end.
+func TestBudget(t *testing.T) {
+	for _, nodes := range []int{3, 5, 24, 60} {
+		for _, idle := range []bool{false, true} {
+			s := newSite(nodes, 3)
+			s.idle, s.most = idle, 0
+			if s.run(window); s.most != 1 {
+				t.Errorf("%d nodes, idle: %v: %d health checks in a round", nodes, idle, s.most)
+			}
+			wantKnown := func(rounds int, want State) {
+				s.run(rounds + nodes/(maxChecks-maxNeighbours))
+				for _, j := range s.judges[1:] {
+					if got := j.members["n0"].said.state; got != want || j.state != InService {
+						t.Fatalf("%d nodes, idle: %v: a node in state %d takes n0 for %d, want %d", nodes, idle, j.state, got, want)
+					}
+				}
+			}
+			if s.late = ofFirst; idle {
+				s.run(nodes) // until each member has had its turn
+			}
+			wantKnown(ejectAt+2, Resigning)
+			s.heal()
+			wantKnown(probation+2, InService)
+			s.late, s.own = func(from, to int) bool { return (from+to)%3 > 0 }, troubled(nodes/2)
+			if s.run(window); s.most > maxChecks {
+				t.Errorf("%d nodes, idle: %v: %d health checks in a round", nodes, idle, s.most)
+			}
+		}
+	}
+}
+
 func TestOldMessageIsIgnored(t *testing.T) {
 	j, m := &judge{}, &member{}
 	j.hear(m, message{start: 1, sequence: 2})
-	if j.hear(m, message{start: 1, sequence: 1, state: Resigned}); m.said.state != InService {
+	if j.hear(m, message{start: 1, sequence: 1, report: report{state: Resigned}}); m.said.state != InService {
 		t.Error("a node counts as resigned that has returned since")
 	}
 }
 
 func FuzzMessage(f *testing.F) {
-	f.Add(new(message{start: 1, sequence: 300, state: Resigned, accused: 2}).encode(false))
+	f.Add(new(message{start: 1, sequence: 300, report: report{state: Resigned, accused: 2, readiness: "r"}}).encode(false))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, _ := decodeMessage(b)
 		if again, ok := decodeMessage(m.encode(false)); !ok || again != m {

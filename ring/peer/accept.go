@@ -71,6 +71,7 @@ func (p *Peers) serveInbound(ctx context.Context, raw net.Conn, ticket *preauth.
 		return
 	}
 	l := newLink(conn, who.self, who.class, &p.opt, p.now)
+	l.contact = &p.contact
 	l.version, l.accepted, l.handler, l.receive = v, true, p.handler, l.receiveRequest
 	if !p.register(l) {
 		raw.Close()

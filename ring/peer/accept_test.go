@@ -32,9 +32,8 @@ func TestAcceptGoesOnAfterAnError(t *testing.T) {
 		if o := <-start(t, a, "b", "x", 500); o.err != nil {
 			t.Error(o.err)
 		}
-		times := &(*a.table.Load())["b"].latency
-		if asked, other := times.of(7), times.of(8); asked.mean <= 0 || other.mean != 0 {
-			t.Errorf("the latency of kind 7 is %+v, and that of kind 8 %+v", asked, other)
+		if times := (*a.table.Load())["b"].latency.overall(); times.mean <= 0 {
+			t.Errorf("the latency is %+v", times)
 		}
 	})
 }

@@ -111,6 +111,7 @@ func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, erro
 		return false, err
 	}
 	l := newLink(conn, who, class, &p.opt, p.now)
+	l.contact = &p.contact
 	l.version, l.receive, l.latency = v, l.receiveReply, &r.latency
 	if !p.register(l) {
 		socketOf(conn).Close()

@@ -46,9 +46,9 @@ func (p *Peers) sweep(ctx context.Context) {
 			// their connections must not fail yet.
 			punctual := now-kept < 2*int64(keepAliveEvery)
 			kept = now
+			p.keepAlive(links, now, punctual)
 			t := p.opt.TLS()
 			for _, l := range links {
-				l.keepAlive(now, punctual)
 				l.enforceTLS(t)
 			}
 		}
@@ -106,11 +106,11 @@ func (p *Peers) expireAll(now, tick int64, links []*link, scratch *[]call) (busy
 const (
 	// pingAfter is how long a peer may be silent after a call was sent, before it is pinged.
 	pingAfter = 100 * time.Millisecond
-	// suspectAfter is how long it may be silent before it is suspected, although no call has
+	// SuspectAfter is how long it may be silent before it is suspected, although no call has
 	// timed out. A peer that was slow to answer pings, as on an overloaded machine, gets up to
 	// suspectLast. That is less than the second within which writes avoid a peer that is cut off,
 	// because the silence counts only from the next call.
-	suspectAfter = 300 * time.Millisecond
+	SuspectAfter = 300 * time.Millisecond
 	suspectLast  = 850 * time.Millisecond
 	// outageAfter is the silence that counts as an outage, and not as a slow answer to a ping.
 	outageAfter = 2 * time.Second
@@ -145,7 +145,7 @@ func (s *silenceTimer) reset(now int64) {
 
 // limit is how long the peer may be silent before it is suspected.
 func (s *silenceTimer) limit() int64 {
-	return min(max(int64(suspectAfter), int64(pingAfter)+3*s.pingDelay), int64(suspectLast))
+	return min(max(int64(SuspectAfter), int64(pingAfter)+3*s.pingDelay), int64(suspectLast))
 }
 
 // checkSilence pings a dialled peer that is silent, and suspects one that stays silent.
@@ -183,13 +183,14 @@ func (l *link) checkSilence(now, tick int64, inFlight, timedOut bool) (again boo
 	case s.quiet >= int64(pingAfter) && l.hasUnread():
 		s.reset(now) // the peer has answered, but this process has not read it yet
 		return true
-	case s.quiet >= s.limit() && s.quiet >= int64(suspectAfter)+l.distance(), timedOut && s.quiet >= int64(pingAfter)+s.pingDelay:
+	case s.quiet >= s.limit() && s.quiet >= int64(SuspectAfter)+l.distance(), timedOut && s.quiet >= int64(pingAfter)+s.pingDelay:
 		l.markSuspect(asked)
 		s.pinged = false
 		return inFlight
 	case !s.pinged && (timedOut || s.quiet >= int64(pingAfter)):
 		s.pinged, s.ping = true, l.send(frame{typ: framePing})
 	}
+	l.longestSilence.Store(max(l.longestSilence.Load(), s.quiet))
 	return true
 }
 
@@ -228,7 +229,6 @@ func (l *link) markSuspect(since int64) {
 // the peer is silent. tick is how much of the time since the last sweep counts. It reports
 // whether it has to be called again soon.
 func (l *link) expireCalls(now, tick int64, scratch []call) (busy bool, _ []call) {
-	l.updateActivity(tick)
 	unread, distance := sync.OnceValue(l.hasUnread), l.distance()
 	l.mu.Lock()
 	expired := l.mu.calls.expire(now-distance, func(c *call) int64 {
@@ -244,7 +244,7 @@ func (l *link) expireCalls(now, tick int64, scratch []call) (busy bool, _ []call
 	silent := false
 	for i := range expired {
 		c := &expired[i]
-		l.latency.observe(c.kind, now-c.sent)
+		l.latency.observe(now - c.sent)
 		silent = silent || l.lastHeard.Load() <= c.sent
 		c.done(Reply{Err: ErrTimeout, Delay: c.delay})
 		c.done = nil
@@ -252,69 +252,23 @@ func (l *link) expireCalls(now, tick int64, scratch []call) (busy bool, _ []call
 	return l.checkSilence(now, tick, busy, silent), expired
 }
 
-// replyActivity records when a peer last answered a request of each kind. Only the sweeper uses
-// it. Like silenceTimer, it does not count the time for which this process was paused.
-type replyActivity struct {
-	now  int64
-	seen [latencyKinds]uint32 // of link.answers
-	at   [latencyKinds]int64
-	took [latencyKinds]int64 // how long the answers took on average
-}
+// MaxHiccup is the longest that a peer may be silent, or wait for its disk, without failing a request that depends on it.
+const MaxHiccup = 3500 * time.Millisecond
 
-func (l *link) updateActivity(tick int64) {
-	w := &l.activity
-	w.now += tick
-	for kind := range l.answers {
-		if n := l.answers[kind].Load(); n != w.seen[kind] {
-			w.seen[kind], w.at[kind], w.took[kind] = n, w.now, l.latency.of(uint8(kind)).mean
-		}
-	}
-}
-
-// slowerBy is how many times its average reply time a suspected peer may be silent.
-const slowerBy = 5
-
-// deadlineExtension returns how much longer to wait for a call that has reached its deadline.
-// The wait ends when the peer has answered no call of this kind for too long, or says that its
-// disk hangs. A suspected peer gets no new requests, but is still waited for: it may only be
-// paused, and may have executed the request. An overloaded peer gets more time, because all of
-// its goroutines wait to be scheduled.
+// deadlineExtension returns how much longer to wait for a call that has reached its deadline: see [Options].Patience.
+// A suspected peer gets no new requests, but is still waited for: it may only be paused, and may have executed the request.
 func (l *link) deadlineExtension(c *call, now int64) int64 {
-	p := l.opt.DeadlineExtension(c.kind)
-	if c.delay == DiskHangs {
+	if left := c.sent + int64(MaxHiccup) - now; left > 0 {
+		return left
+	}
+	if c.delay == DiskHangs || l.suspect.Load() {
 		return 0
 	}
-	if l.inLargeFrame.Load() && now-l.lastHeard.Load() < int64(busyExtension) {
-		return int64(sweepEvery) // its reply may be that frame, or behind it
-	}
-	kind := c.kind % latencyKinds
-	if p.Suspect > 0 && l.suspect.Load() {
-		most := min(max(int64(p.Suspect), slowerBy*l.activity.took[kind]), int64(p.Idle))
-		return max(0, most-(now-max(l.lastHeard.Load(), l.firstAsked.Load())))
-	}
-	quiet := min(now-c.sent, l.activity.now-l.activity.at[kind])
-	more := max(0, int64(p.Idle)+4*l.silence.pingDelay-quiet)
-	if p.Suspect > 0 {
-		more = min(more, int64(sweepEvery)) // it may be suspected by then
-	}
-	return more
+	return int64(sweepEvery)
 }
 
-// keepAlive pings a peer that has been quiet. If mayFail is set, it closes the connection to a
-// peer that stays quiet. The dialler also pings when only it has been quiet, so each end hears
-// something every one or two keepAliveEvery.
-func (l *link) keepAlive(now int64, mayFail bool) {
-	since := l.reading.Load()
-	switch quiet := now - since; {
-	case since == 0: // the reader is busy, or paused by backpressure
-	case quiet >= int64(deadAfter) && mayFail:
-		l.fail(errSilent)
-		return
-	case !l.accepted && quiet >= int64(keepAliveEvery):
-		l.send(frame{typ: framePing})
-		return
-	}
-	if !l.accepted && now-l.lastWrote.Load() >= int64(keepAliveEvery) {
-		l.send(frame{typ: framePing})
-	}
+// MayBePaused reports whether a peer is suspected, but has been silent for less than [MaxHiccup].
+func (p *Peers) MayBePaused(name string) bool {
+	l := p.link(name, Foreground)
+	return l != nil && l.suspect.Load() && p.now()-l.firstAsked.Load() < int64(MaxHiccup)
 }

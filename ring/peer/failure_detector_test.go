@@ -21,13 +21,13 @@ func TestSilenceIsSuspectedBeforeTheDeadline(t *testing.T) {
 		thaw := n.freeze()
 		late := start(t, a, "b", "x", 2000)
 		for range 9 { // further calls do not put it off
-			time.Sleep(suspectAfter / 10)
+			time.Sleep(SuspectAfter / 10)
 			if !a.Up("b") {
 				t.Fatal("down too early")
 			}
 			start(t, a, "b", "y", 2000)
 		}
-		time.Sleep(suspectAfter/10 + 2*sweepEvery)
+		time.Sleep(SuspectAfter/10 + 2*sweepEvery)
 		if a.Up("b") {
 			t.Error("up, although it is silent")
 		}
@@ -62,7 +62,7 @@ func TestShortTimeoutPingsBeforeSuspecting(t *testing.T) {
 		if !a.Up("b") {
 			t.Fatal("down after 20ms")
 		}
-		time.Sleep(suspectAfter + 2*sweepEvery) // without any further call
+		time.Sleep(SuspectAfter + 2*sweepEvery) // without any further call
 		if a.Up("b") {
 			t.Error("up, although it does not answer the ping")
 		}
@@ -119,14 +119,14 @@ func TestSilenceCounts(t *testing.T) {
 			counted += min(tick, now-l.firstAsked.Load())
 			looks++
 			l.checkSilence(now, tick, true, false)
-			if looks > int(suspectAfter/time.Millisecond) {
+			if looks > int(SuspectAfter/time.Millisecond) {
 				return
 			}
 			if down := l.suspect.Load(); down != (counted >= l.silence.limit()) {
 				t.Fatalf("down: %v, after %v in %d looks", down, time.Duration(counted), looks)
 			}
 		}
-		if looks < int(suspectAfter/maxSweepStep) {
+		if looks < int(SuspectAfter/maxSweepStep) {
 			t.Fatalf("down after %d looks", looks)
 		}
 		l.recordArrival(1)
@@ -166,7 +166,7 @@ func TestSuspicionAdaptsToPingDelay(t *testing.T) {
 			<-start(t, a, "b", "x", 500)
 			time.Sleep(sweepEvery)
 		}
-		if !silent(suspectAfter + 100*time.Millisecond) {
+		if !silent(SuspectAfter + 100*time.Millisecond) {
 			t.Error("up, although it has long been quick")
 		}
 	})
@@ -181,7 +181,7 @@ func TestOutageDoesNotDelaySuspicion(t *testing.T) {
 		for outage := range 2 {
 			thaw := n.freeze()
 			start(t, a, "b", "x", 500)
-			time.Sleep(suspectAfter + 2*sweepEvery)
+			time.Sleep(SuspectAfter + 2*sweepEvery)
 			if a.Up("b") {
 				t.Errorf("up in outage %d", outage)
 			}
@@ -211,7 +211,7 @@ func TestSuspicionProbesIdlePeers(t *testing.T) {
 		time.Sleep(2 * pingAfter)
 
 		start(t, a, "b", "x", 500)
-		time.Sleep(2 * (suspectAfter + 2*sweepEvery))
+		time.Sleep(2 * (SuspectAfter + 2*sweepEvery))
 		if b, c, d := a.Up("b"), a.Up("c"), a.Up("d"); b || c || !d {
 			t.Errorf("b and c are cut off, but up are: b %v, c %v, d %v", b, c, d)
 		}
@@ -274,7 +274,7 @@ func TestPingBehindABacklog(t *testing.T) {
 	if l.suspect.Load() || !l.silence.pinged {
 		t.Fatal("down, though it takes what is sent")
 	}
-	for range suspectAfter / sweepEvery {
+	for range SuspectAfter / sweepEvery {
 		look(false)
 	}
 	if !l.suspect.Load() {
@@ -291,7 +291,7 @@ func TestFrozenPeerIsSilent(t *testing.T) {
 			t.Error("silent, although it answers")
 		}
 		n.freeze()
-		<-start(t, a, "b", "x", 2*int(suspectAfter/time.Millisecond))
+		<-start(t, a, "b", "x", 2*int(SuspectAfter/time.Millisecond))
 		if s := dialledStats(t, a, "b", Foreground); !s.Silent || s.AllTimeouts != 1 || a.Left("b") {
 			t.Errorf("frozen: %+v", s)
 		}

@@ -232,11 +232,8 @@ func TestAverage(t *testing.T) {
 		t.Error("late before the first sample")
 	}
 	for range 100 {
-		l.observe(3, int64(time.Millisecond))
-		l.observe(4, int64(3*time.Millisecond))
-	}
-	if m := time.Duration(l.of(3).mean); m != time.Millisecond {
-		t.Errorf("kind 3: %v", m)
+		l.observe(int64(time.Millisecond))
+		l.observe(int64(3 * time.Millisecond))
 	}
 	if m := time.Duration(l.overall().mean); m < 1500*time.Microsecond || m > 2500*time.Microsecond {
 		t.Errorf("overall: %v", m)

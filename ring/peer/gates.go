@@ -3,3 +3,9 @@ package peer
 // This file lists every gate: the version that introduced something which older nodes do not
 // understand. When Oldest reaches a version, delete its gates, and the compiler shows the code
 // that can go.
+
+// What version 8 introduced.
+const (
+	VersionHealth     Version = 8 // readiness in KindHealth instead of KindHeartbeat, and idle connections that take turns at pings
+	VersionDelegation Version = 8 // KindDelegate
+)

@@ -16,8 +16,8 @@ func TestCallsTable(t *testing.T) {
 		var gone []uint64
 		ever := map[uint64]bool{}
 		forget := func(c call) {
-			if _, ok := model[c.id]; !ok {
-				t.Fatalf("%x was taken, but is not in flight", c.id)
+			if want, ok := model[c.id]; !ok || c.delay != want.delay {
+				t.Fatalf("%x was taken, but is not in flight, or for another reason", c.id)
 			}
 			delete(model, c.id)
 			gone = append(gone, c.id)
@@ -25,7 +25,7 @@ func TestCallsTable(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"add": func(t *rapid.T) {
 				d := rapid.Int64Range(1, 100).Draw(t, "deadline")
-				c := call{done: func(Reply) {}, deadline: d, callerDeadline: d, kind: uint8(rapid.IntRange(0, 1).Draw(t, "kind"))}
+				c := call{done: func(Reply) {}, deadline: d, kind: uint8(rapid.IntRange(0, 1).Draw(t, "kind"))}
 				c.maxDeadline = rapid.SampledFrom([]int64{0, d, d + 20}).Draw(t, "last")
 				id := table.add(c)
 				if ever[id] || id == 0 {
@@ -62,20 +62,15 @@ func TestCallsTable(t *testing.T) {
 				}
 			},
 			"delay": func(t *rapid.T) {
-				then := rapid.Int64Range(0, 130).Draw(t, "then")
 				why := rapid.SampledFrom([]Delay{Busy, DiskHangs}).Draw(t, "why")
 				for id, c := range model {
-					table.recordDelay(id, why, then)
-					if why == DiskHangs {
-						c.deadline = min(c.deadline, c.callerDeadline)
-					} else {
-						c.deadline = max(c.deadline, min(then, c.maxDeadline))
-					}
+					table.recordDelay(id, why)
+					c.delay = why
 					model[id] = c
 					break
 				}
 				if len(gone) > 0 {
-					table.recordDelay(gone[0], why, then)
+					table.recordDelay(gone[0], why)
 				}
 			},
 			"expire": func(t *rapid.T) {

@@ -6,20 +6,15 @@ import (
 	"time"
 )
 
-// latency tracks a peer's reply times, overall and by kind of request, with the mean and
+// latency tracks a peer's reply times, with the mean and
 // deviation that TCP keeps of its round trips (Jacobson 1988; RFC 6298). A timeout counts with
 // the time it took.
 type latency struct {
-	mu    sync.Mutex
-	all   average
-	kinds [latencyKinds]average
+	mu  sync.Mutex
+	all average
 	// least follows the quickest recent replies, which have waited for nothing but the network.
 	least int64
 }
-
-// latencyKinds is more than there are kinds. If two kinds shared an average, the answers to health checks would pass
-// for the progress of reads or writes.
-const latencyKinds = 64
 
 // average is an exponentially weighted mean and mean deviation, in ns; zero
 // until the first sample.
@@ -41,13 +36,12 @@ func (a *average) add(ns int64) {
 
 func (a average) late() time.Duration { return time.Duration(a.mean + 2*a.dev) }
 
-func (l *latency) observe(kind uint8, ns int64) {
+func (l *latency) observe(ns int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.all.add(ns)
 	sample := min(ns, int64(maxRoundTrip))
 	l.least = min(sample, cmp.Or(l.least, sample)*3/4+sample/4)
-	l.kinds[kind%latencyKinds].add(ns)
 }
 
 // maxRoundTrip bounds the time that is allowed for the way to another site and back.
@@ -68,10 +62,4 @@ func (l *latency) overall() average {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.all
-}
-
-func (l *latency) of(kind uint8) average {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.kinds[kind%latencyKinds]
 }

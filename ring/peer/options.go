@@ -45,17 +45,16 @@ const MaxFrame = 516 << 20
 
 // Limits that are not configurable.
 const (
-	readBuffer       = 128 << 10              // bytes; larger frames are read into a buffer of their own
-	writeChunk       = 1 << 20                // bytes handed to one Write
-	busyExtension    = 300 * time.Millisecond // the extra time for a peer that reports that it is busy
+	readBuffer       = 128 << 10 // bytes; larger frames are read into a buffer of their own
+	writeChunk       = 1 << 20   // bytes handed to one Write
 	writeTimeout     = 4 * time.Second
 	connectTimeout   = 3 * time.Second // dial and handshake
 	drainTimeout     = time.Second     // shutdown waits so long for requests being served
 	backoffMin       = 50 * time.Millisecond
 	backoffMax       = time.Second
 	sweepEvery       = 20 * time.Millisecond // how late a timeout may be noticed
-	keepAliveEvery   = 2 * time.Second       // a connection quiet for so long is pinged
-	deadAfter        = 5 * time.Second       // and closed when quiet for so long
+	keepAliveEvery   = 2 * time.Second       // a connection quiet for so long is due for a ping
+	deadAfter        = 5 * time.Second       // and may be closed when quiet for so long
 	maxWait          = time.Minute           // bound of a call without a deadline
 	maxHandshakes    = 256                   // being accepted at once
 	refusalInterval  = 10 * time.Second      // the least time between two warnings of refusals
@@ -101,9 +100,10 @@ type Options struct {
 	Clock  *hlc.Clock   // sent in every frame, and advanced by every frame; nil: a new one
 	Logger *slog.Logger // nil: discard
 
-	// DeadlineExtension returns how far the deadline of a kind of request may be extended. nil:
-	// deadlines are final.
-	DeadlineExtension func(kind uint8) DeadlineExtension
+	// Patience returns for how long after it was sent a kind of request may be waited for, beyond its
+	// deadline. After MaxHiccup the wait ends early if the peer is suspected, or says that its disk hangs.
+	// nil: deadlines are final.
+	Patience func(kind uint8) time.Duration
 	// CheckReply is called when the reply to a request is ready. If it fails, the caller gets the error
 	// instead. It must not block. nil: all replies are sent.
 	CheckReply func(*Request) error
@@ -115,14 +115,6 @@ type Options struct {
 	// MaxPreauth lowers the limit on connections that have not authenticated; 0: maxHandshakes.
 	MaxPreauth int
 }
-
-// DeadlineExtension says how long a request is waited for beyond its deadline. The wait lasts up to Max
-// after the request was sent, while the peer says that it is busy ([Request.Delayed]), is sending a
-// large reply, or has answered another request of the kind within Idle.
-//
-// Suspect, if set, applies to a peer that may be down. Such a peer is given up after a silence
-// of Suspect or, if its answers were slow lately, of up to Idle.
-type DeadlineExtension struct{ Max, Idle, Suspect time.Duration }
 
 // withDefaults fills in the options that are not set.
 func (o Options) withDefaults() Options {

@@ -102,7 +102,6 @@ type Node struct {
 	slots     *slottable.Builder
 	explainer *explain.Explainer
 	health    *health.Checker
-	pauses    health.PauseMonitor
 	failures  health.FailureReports
 	status    *status.Reporter
 	workload  *workload.Surveyor

@@ -13,7 +13,7 @@ func TestEachKindHasOneHandler(t *testing.T) {
 		t.Fatal(err)
 	}
 	kinds := regexp.MustCompile(`(?m)^\t(Kind[A-Z]|_)`).FindAllString(string(source), -1) // numbered from 1
-	m := new(Node).newMux()
+	m := new(Node).newMux(t.Context())
 	for kind := range 256 {
 		if got, want := m.Handles(uint8(kind)), 1 <= kind && kind <= len(kinds) && kinds[kind-1] != "\t_"; got != want {
 			t.Errorf("kind %d has a handler: %v, want %v", kind, got, want)

@@ -39,7 +39,6 @@ func (n *Node) runParts(ctx context.Context) (err error) {
 		probes.start("http", n.serveHTTP)
 	}
 	s := newStack()
-	s.start("pauses", func(ctx context.Context) error { return n.pauses.Run(ctx, n.log) })
 	s.start("certificates", n.clientCerts.Run)
 	s.start("storage", n.store.Run)
 	s.start("host lock", n.holdHostLock)

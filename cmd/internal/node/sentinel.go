@@ -20,7 +20,7 @@ func (n *Node) openSentinel() {
 	n.sentinel = sentinel.New(sentinel.Options{
 		Names: n.cfg.SentinelNames, Version: dispatch.RedisVersion, CheckPassword: n.checkPassword,
 		MaxConns: n.cfg.SentinelConns(n.deps.OpenFiles), Logger: log, Panics: n.panics,
-		Tell: func(ctx context.Context, nodes []string, news []byte) { n.readiness.Tell(ctx, nodes, news) },
+		Tell: func(ctx context.Context, nodes []string) { n.readiness.Tell(ctx, nodes) },
 	})
 	n.readiness = readiness.New(readiness.Options{
 		Mesh: &n.mesh, Sentinel: n.sentinel, Health: n.health, Replicas: !n.cfg.SentinelNoReplicas,

@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/acl/userfile"
 	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/resp/delegate"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/wakeup"
@@ -50,7 +51,7 @@ func (n *Node) newServer() (*resp.Server, error) {
 		TempFile:      func() (output.TempFile, error) { return n.store.TempFile() },
 		Bound:         n.bound, Renames: n.cfg.Renames, Dial: n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics, NotJoined: notJoined, KeyRate: n.workload.KeyRate,
 		Access: n.access, Redis70: func() bool { return n.cfg.Redis70 || n.settings.AnnouncesRedis70() },
-		Standalone: n.cfg.AddrMode == config.ModeStandalone,
+		Standalone: n.cfg.AddrMode == config.ModeStandalone, Delegate: delegate.Client{Router: n.coordinator.Router},
 	})
 }
 

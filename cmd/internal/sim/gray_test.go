@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"crypto/sha1"
 	"fmt"
 	"strings"
 	"testing"
@@ -116,26 +117,7 @@ func runGrayFault(t *testing.T, nodes int, f grayFault) (r gray.Result) {
 		if strings.Contains(f.name, "large") {
 			load.Value = strings.Repeat("long", 500)
 		}
-		for _, name := range s.Names() {
-			client := s.client(name)
-			conn := func(commands ...[]string) (any, error) {
-				replies, err := client.Pipeline(commands...)
-				for _, reply := range replies {
-					if failed, ok := reply.(error); ok {
-						return nil, failed
-					}
-				}
-				if err != nil {
-					return nil, err
-				}
-				return replies[len(replies)-1], nil
-			}
-			if name == sickNode {
-				load.Sick = append(load.Sick, conn)
-			} else {
-				load.Healthy = append(load.Healthy, conn)
-			}
-		}
+		s.addClients(&load)
 		r = load.Run(func() func() {
 			end := f.begin(s)
 			return func() {
@@ -146,6 +128,30 @@ func runGrayFault(t *testing.T, nodes int, f grayFault) (r gray.Result) {
 		succeed(s.t, s.AwaitSettled())
 	})
 	return r
+}
+
+// addClients gives a load one client at each node.
+func (s *siteRun) addClients(load *gray.Load) {
+	for _, name := range s.Names() {
+		client := s.client(name)
+		conn := func(commands ...[]string) (any, error) {
+			replies, err := client.Pipeline(commands...)
+			for _, reply := range replies {
+				if failed, ok := reply.(error); ok {
+					return nil, failed
+				}
+			}
+			if err != nil {
+				return nil, err
+			}
+			return replies[len(replies)-1], nil
+		}
+		if name == sickNode {
+			load.Sick = append(load.Sick, conn)
+		} else {
+			load.Healthy = append(load.Healthy, conn)
+		}
+	}
 }
 
 // wantCause checks what the sick node says of itself, and that the cluster is not settled then.
@@ -185,8 +191,7 @@ func TestOverloadEjectsNobody(t *testing.T) {
 	})
 }
 
-// The clients of a node with a slow disk can run every command. Those of a node that is late can run what takes no lock, and
-// wait for the rest only until the cause cannot be a pause any more.
+// The clients of an ejected node can run every command, in about one round trip.
 func TestClientsOfAnEjectedNode(t *testing.T) {
 	const script = "EVAL return(redis.call('incr',KEYS[1])+redis.call('incr',KEYS[2])) 2 a b"
 	for _, nodes := range []int{3, 5} {
@@ -211,13 +216,54 @@ func TestClientsOfAnEjectedNode(t *testing.T) {
 
 			end = makeLate(s)
 			time.Sleep(gray.Grace)
-			within(7*time.Second, script, "-NOQUORUM nothing was done, use another node: this one is ejected")
-			within(10*time.Millisecond, script, "-NOQUORUM")
+			s.wantCause("late or lost")
+			within(400*time.Millisecond, script, "(integer) 4")
+			within(400*time.Millisecond, "MSET x 3 y 4", "OK")
+			within(400*time.Millisecond, "RENAME x y", "OK")
 			within(time.Second, "MSET {a}x 1 {a}y 2", "OK")
 			within(time.Second, "RPUSH q job", "(integer) 1")
 			within(2*time.Second, "BLPOP q 5", "[q job]")
 			end()
-			s.await(sickNode, script, "(integer) 4")
+			s.want(sickNode, script, "(integer) 6")
 		})
 	}
+}
+
+// A session gets the same replies from an ejected node as from a healthy one.
+func TestDelegationKeepsTheSession(t *testing.T) {
+	const count = "return(redis.call('incr',KEYS[1]))"
+	bySHA := fmt.Sprintf("EVALSHA %x 1 ", sha1.Sum([]byte(count)))
+	session := []string{
+		"SELECT 3", "EVAL " + count + " 1 a", "GET a",
+		bySHA + "a; " + bySHA + "b; EVAL return(nothing) 1 a; EVALSHA 00 1 a; " + bySHA + "a; GET a",
+		"WATCH a; MULTI; INCR a; LPUSH b x; " + bySHA + "c; PUBLISH news x; BLPOP l 0; EXEC",
+		"WATCH a; INCR a; MULTI; INCR a; INCR b; EXEC",
+		"MULTI; INCR a; SELECT 4; GET a; SELECT 3; CLIENT SETNAME me; EXEC; CLIENT GETNAME",
+		"MSETNX a 1 l 2", "RENAME l a", "COPY a l", "MGET a b c l", "DEL a b c l",
+		"AUTH limited secret", "EVAL return(redis.call('get','b')) 1 a", bySHA + "a", "MSET a 1 b 2", "DEL a",
+	}
+	inSite(t, 3, nil, func(s *siteRun) {
+		s.want("eu1", "ACL SETUSER limited on >secret ~a +@all", "OK")
+		run := func(node string) (transcript []string) {
+			client := s.newClient(node)
+			defer client.Close()
+			for _, line := range session {
+				var commands [][]string
+				for command := range strings.SplitSeq(line, ";") {
+					commands = append(commands, strings.Fields(command))
+				}
+				transcript = append(transcript, FormatReply(client.Pipeline(commands...)))
+			}
+			return transcript
+		}
+		defer makeLate(s)()
+		time.Sleep(gray.Grace)
+		s.wantCause("late or lost")
+		got := run(sickNode)
+		for i, want := range run("eu1") {
+			if got[i] != want {
+				t.Errorf("%s: %s, want %s", session[i], got[i], want)
+			}
+		}
+	})
 }

@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // The tests in this file check in virtual time the bounds that only make test-long asks of real processes.
@@ -16,21 +18,22 @@ import (
 var threeNodes = []string{"n1", "n2", "n3"}
 
 // Whatever fails, the nodes that run answer every request within the timeout, if only with an error.
-// In the first second of a partition, a request may wait for one leader and then for the next.
+// Only a request that depends on a silent node waits until that cannot be a hiccup any more: it was sent before the silence
+// was noticed, or has no quorum without the node.
 func TestAnswersWithinTheTimeout(t *testing.T) {
 	bound := config.Default().Timeout + 50*time.Millisecond
 	for _, f := range []struct {
-		nodes          int
-		victim, faults string
+		nodes                    int
+		victim, minority, faults string
 	}{
-		{3, "n3", "crash n3"},
-		{3, "n3", "freeze n3"},
-		{3, "", "cut n1 n2|n3"},
-		{3, "", "slow n1 n2 10ms 20ms, slow n1 n3 10ms 20ms, slow n2 n3 10ms 20ms, loss n1 n2 1, loss n1 n3 1, loss n2 n3 1"},
-		{5, "", "cut n1 n2|n3 n4 n5"},
-		{5, "", "cut n1|n2"},
-		{5, "", "cut-one-way n3 n4, cut-one-way n3 n5"},
-		{5, "", "cut n1|n2 n3 n4"},
+		{3, "n3", "", "crash n3"},
+		{3, "n3", "", "freeze n3"},
+		{3, "", "n3", "cut n1 n2|n3"},
+		{3, "", "", "slow n1 n2 10ms 20ms, slow n1 n3 10ms 20ms, slow n2 n3 10ms 20ms, loss n1 n2 1, loss n1 n3 1, loss n2 n3 1"},
+		{5, "", "n1 n2", "cut n1 n2|n3 n4 n5"},
+		{5, "", "", "cut n1|n2"},
+		{5, "", "", "cut-one-way n3 n4, cut-one-way n3 n5"},
+		{5, "", "n1", "cut n1|n2 n3 n4"},
 	} {
 		faults := strings.Split(f.faults, ", ")
 		t.Run(faults[0], func(t *testing.T) {
@@ -38,7 +41,7 @@ func TestAnswersWithinTheTimeout(t *testing.T) {
 				if err := c.AwaitSettled(); err != nil {
 					t.Fatal(err)
 				}
-				ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+				ctx, cancel := context.WithTimeout(context.Background(), 8*time.Second)
 				defer cancel()
 				load := Workload{Seed: 1, R: 2, W: 2, N: 3, Clients: 6, Keys: 5, MinThink: 10 * time.Millisecond, MaxThink: 100 * time.Millisecond}
 				h, loaded := NewHistory(), make(chan struct{})
@@ -48,13 +51,18 @@ func TestAnswersWithinTheTimeout(t *testing.T) {
 				}()
 				time.Sleep(time.Second)
 				c.mustFault(t, faults...)
-				from := time.Duration(0)
-				if strings.HasPrefix(f.faults, "cut") {
-					from = h.Since() + time.Second
-				}
+				noticed, isSilence := h.Since()+time.Second, strings.HasPrefix(f.faults, "cut") || strings.HasPrefix(f.faults, "freeze")
 				<-loaded
-				for _, o := range h.Ops() {
-					if o.Node != f.victim && o.Start >= from && o.End-o.Start > bound {
+				ops := h.Ops()
+				for _, o := range ops {
+					needsThree := slices.ContainsFunc(ops, func(p *Op) bool { return p.Client == o.Client && p.Start == o.Start && max(p.R, p.W) == 3 })
+					inMinority := strings.Contains(f.minority, o.Node)
+					lacksQuorum := f.nodes == 3 && (inMinority || needsThree) || inMinority && needsThree
+					from := o.Start
+					if isSilence && (o.Start < noticed || lacksQuorum) {
+						from = max(from, noticed+peer.MaxHiccup)
+					}
+					if o.Node != f.victim && o.End-from > bound {
 						t.Errorf("over the bound of %v: %v", bound, o)
 					}
 				}

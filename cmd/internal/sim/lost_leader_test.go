@@ -85,7 +85,9 @@ func TestSecondFaultTearsATransaction(t *testing.T) {
 			tag = fmt.Sprintf("{%d}", i)
 		}
 		c.mustFault(t, "cut n1|n2 n3")
-		if reply := FormatReply(ask("n1", "MSET", tag+"a", "x", tag+"b", "x")); !strings.HasPrefix(reply, "-UNCERTAIN") {
+		patient := NewClient(c.Net.Host("patient", "127.0.2.31"), c.Node("n1").Addr(), requestTimeout)
+		defer patient.Close()
+		if reply := FormatReply(patient.Do("MSET", tag+"a", "x", tag+"b", "x")); !strings.HasPrefix(reply, "-UNCERTAIN") {
 			t.Fatalf("MSET at a leader that is cut off: %s", reply)
 		}
 		const delay = 50 * time.Millisecond // so that round trips decide the race, and not the scheduler

@@ -12,9 +12,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// requestTimeout bounds a client's request. It is well above a node's own timeout, so that only
+// requestTimeout bounds a client's request. It is above a node's wait for a hiccup, so that only
 // a lost node or network leaves a client without a reply.
-const requestTimeout = 3 * time.Second
+const requestTimeout = 5 * time.Second
 
 // Session is a client that records its operations. R and W are the nodes' own settings, which
 // apply to operations that do not set them.

@@ -1,5 +1,5 @@
 // Package health determines whether a node can serve, and if not, why: its condition for /health
-// and /ready, pauses of the whole process, and the failures that other members report before they
+// and /ready, and the failures that other members report before they
 // stop.
 //
 // A health check must never write, and never send a request to another node: it has to answer while

@@ -3,6 +3,7 @@ package readiness
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +20,8 @@ import (
 const (
 	// tellTimeout is how long a client waits for a node to hear of its master name. Clients give a Sentinel 200 ms.
 	tellTimeout = 100 * time.Millisecond
+	// lastingEjection is longer than an ejection for a hiccup, with its probation. That moves no client.
+	lastingEjection = 9 * time.Second
 )
 
 // Options configure a [Monitor].
@@ -46,39 +49,40 @@ type Monitor struct {
 // New returns a monitor for which no node is ready yet.
 func New(o Options) *Monitor {
 	m := &Monitor{opts: o, changed: make(chan struct{}, 1)}
-	m.mu.tracker = tracker{self: o.Mesh.Self, peers: map[string]lastHeard{}}
+	m.mu.tracker = tracker{self: o.Mesh.Self, peers: map[string]Level{}}
+	m.publish()
 	return m
 }
 
-// Run exchanges heartbeats until ctx ends. Then it tells the other Sentinels that this node is
+// Run keeps the view up to date until ctx ends. Then it tells the other Sentinels that this node is
 // Out, so call it before the clients are drained: they will be sent elsewhere at the first try.
 func (m *Monitor) Run(ctx context.Context) error {
 	tick := time.NewTicker(roundTime)
 	defer tick.Stop()
-	for m.runRound(ctx); ; {
+	for m.runRound(); ; {
 		select {
 		case <-tick.C:
-			m.runRound(ctx)
+			m.runRound()
 		case <-m.changed:
 			var ready []string
 			m.update(func(t *tracker) { ready = t.ready() })
 			m.opts.Sentinel.Update(m.view(ready))
 		case <-ctx.Done():
 			m.update(func(t *tracker) { t.own.level = Out })
-			m.exchangeHeartbeats(context.WithoutCancel(ctx))
+			m.Tell(context.WithoutCancel(ctx), m.otherSentinels())
 			return nil
 		}
 	}
 }
 
-func (m *Monitor) runRound(ctx context.Context) {
+func (m *Monitor) runRound() {
 	level, reason := m.observeLevel()
-	asked := m.opts.Sentinel.Asked()
+	asked, silent := m.opts.Sentinel.Asked(), m.hearPeers()
 	m.update(func(t *tracker) {
 		t.own.inUse = t.own.inUse || asked
-		t.beginRound(level)
+		t.beginRound(level, silent)
 	})
-	m.exchangeHeartbeats(ctx)
+	m.publish()
 	var (
 		ready      []string
 		disconnect bool
@@ -95,6 +99,8 @@ func (m *Monitor) runRound(ctx context.Context) {
 func (m *Monitor) observeLevel() (_ Level, reason string) {
 	switch c := m.opts.Health.Condition(); {
 	case c.Err() == nil, c.Rebalancing():
+		return Ready, ""
+	case c.Status == health.Ejected && time.Since(m.opts.Mesh.Outliers.Own().Since) < lastingEjection && m.reachesHalf():
 		return Ready, ""
 	case c.ServesInPart() && m.reachesHalf():
 		return Impaired, c.Reason
@@ -125,49 +131,69 @@ func (m *Monitor) update(change func(*tracker)) {
 	change(&m.mu.tracker)
 }
 
-// exchangeHeartbeats sends this node's heartbeat to the other Sentinels, and records theirs. A
-// peer whose process is known to have ended is Out at once.
-func (m *Monitor) exchangeHeartbeats(ctx context.Context) {
-	var peers []string
+func (m *Monitor) otherSentinels() (names []string) {
 	for _, n := range m.view(nil).Peers {
-		peers = append(peers, n.Name)
+		names = append(names, n.Name)
 	}
-	var own heartbeat
-	m.update(func(t *tracker) { own = t.own })
-	ctx, cancel := context.WithTimeout(ctx, roundTime/2)
-	defer cancel()
-	answers := m.opts.Mesh.Ask(ctx, peers, peer.KindHeartbeat, m.opts.Sentinel.AppendNews(own.encode()), roundTime*silentRounds)
-	for _, name := range peers {
-		if h, ok := decodeHeartbeat(answers[name]); ok || m.opts.Mesh.Peers.Presence(name) == peer.Gone {
-			m.update(func(t *tracker) { t.hear(name, h) })
-		}
-	}
+	return names
 }
 
-// Tell sends news of the Sentinel to other nodes at once.
-func (m *Monitor) Tell(ctx context.Context, nodes []string, news []byte) {
-	var own heartbeat
-	m.update(func(t *tracker) { own = t.own })
+// publish puts this node's heartbeat, and the Sentinel's news, into its health checks, and returns them.
+func (m *Monitor) publish() (said []byte) {
+	m.update(func(t *tracker) { // under the mutex, or an older heartbeat could replace a newer one
+		said = m.opts.Sentinel.AppendNews(t.own.encode())
+		m.opts.Mesh.Outliers.SetReadiness(said)
+	})
+	return said
+}
+
+// Tell sends this node's heartbeat, and the Sentinel's news, to other nodes at once.
+func (m *Monitor) Tell(ctx context.Context, nodes []string) {
 	ctx, cancel := context.WithTimeout(ctx, tellTimeout)
 	defer cancel()
-	m.opts.Mesh.Ask(ctx, nodes, peer.KindHeartbeat, append(own.encode(), news...), roundTime*silentRounds)
+	m.tellOlderNodes(ctx, nodes, m.publish())
+	m.opts.Mesh.Outliers.Announce(ctx, nodes)
 }
 
-// Serve records a peer's heartbeat, and answers with this node's. A nil monitor belongs to a node
-// without a Sentinel port, which is always Out.
-func (m *Monitor) Serve(req *peer.Request) {
-	var own heartbeat
-	if h, ok := decodeHeartbeat(req.Body); ok && m != nil {
-		m.opts.Sentinel.Hear(req.Body[heartbeatBytes:])
-		m.update(func(t *tracker) {
-			if h.level < t.peers[req.From.Name].level {
-				wakeup.Signal(m.changed)
-			}
-			t.hear(req.From.Name, h)
-			own = t.own
-		})
+// hearPeers records what the other Sentinels have said last, and returns those that have fallen silent. A
+// peer whose process is known to have ended is Out at once.
+func (m *Monitor) hearPeers() (silent []string) {
+	others := m.otherSentinels()
+	m.update(func(t *tracker) {
+		maps.DeleteFunc(t.peers, func(name string, _ Level) bool { return !slices.Contains(others, name) })
+	})
+	for _, name := range others {
+		switch _, silentFor := m.opts.Mesh.Outliers.Readiness(name); {
+		case !m.opts.Mesh.Peers.Up(name) && m.opts.Mesh.Peers.Presence(name) == peer.Gone:
+			m.record(name, heartbeat{level: Out}, nil)
+		case silentFor >= silentRounds*roundTime:
+			silent = append(silent, name)
+		default:
+			m.Hear(name)
+		}
 	}
-	req.Reply(own.encode())
+	return silent
+}
+
+// Hear records the heartbeat in a peer's last health check. A nil monitor belongs to a node without a Sentinel port.
+func (m *Monitor) Hear(name string) {
+	if m == nil {
+		return
+	}
+	said, _ := m.opts.Mesh.Outliers.Readiness(name)
+	if h, ok := decodeHeartbeat(said); ok {
+		m.record(name, h, said[heartbeatBytes:])
+	}
+}
+
+func (m *Monitor) record(name string, h heartbeat, news []byte) {
+	m.opts.Sentinel.Hear(news)
+	m.update(func(t *tracker) {
+		if h.level < t.peers[name] {
+			wakeup.Signal(m.changed)
+		}
+		t.hear(name, h)
+	})
 }
 
 // view describes the members that have a Sentinel port.

@@ -21,10 +21,10 @@ const (
 	Ready
 )
 
-// Time is counted in rounds of heartbeats, so that a pause of this process blames no other node.
+// Time is counted in rounds, so that a pause of this process blames no other node.
 const (
 	roundTime = 250 * time.Millisecond
-	// silentRounds without a heartbeat make a peer Out.
+	// silentRounds without a sign of life make a peer Out.
 	silentRounds = 6
 	// confirmRounds is how long this node's own level must be lower before it says so. A busy
 	// machine suspects its peers for a moment, which is no reason to move clients.
@@ -40,10 +40,7 @@ type heartbeat struct {
 	inUse bool // a client has asked some Sentinel of the cluster for the master
 }
 
-const (
-	flagInUse  = 1 << iota
-	flagHidden // the level is Ready, whatever the first byte says; only 0.12.0 sets it
-)
+const flagInUse = 1
 
 func (h heartbeat) encode() []byte {
 	var flags byte
@@ -61,31 +58,22 @@ func decodeHeartbeat(b []byte) (h heartbeat, ok bool) {
 	if len(b) < heartbeatBytes {
 		return h, false
 	}
-	h = heartbeat{level: min(Level(b[0]), Ready), inUse: b[1]&flagInUse != 0}
-	if b[1]&flagHidden != 0 {
-		h.level = Ready
-	}
-	return h, true
+	return heartbeat{level: min(Level(b[0]), Ready), inUse: b[1]&flagInUse != 0}, true
 }
 
 // tracker holds the levels of a node and its peers.
 type tracker struct {
 	self  string
 	own   heartbeat
-	peers map[string]lastHeard
+	peers map[string]Level
 
 	round           int
 	lowerFor        int // rounds for which the observed level has been below own.level
 	disconnectUntil int // a round
 }
 
-type lastHeard struct {
-	level Level
-	round int
-}
-
-// beginRound takes the level at which the node observes itself.
-func (t *tracker) beginRound(observed Level) {
+// beginRound takes the level at which the node observes itself, and drops the peers that have been silent for silentRounds.
+func (t *tracker) beginRound(observed Level, silent []string) {
 	t.round++
 	if t.lowerFor++; observed >= t.own.level || t.lowerFor >= confirmRounds {
 		t.own.level, t.lowerFor = observed, 0
@@ -93,16 +81,14 @@ func (t *tracker) beginRound(observed Level) {
 	if t.lowerFor > 0 {
 		return // this node may be the one that is cut off, so silence blames no peer yet
 	}
-	for name, heard := range t.peers {
-		if t.round-heard.round > silentRounds {
-			delete(t.peers, name)
-		}
+	for _, name := range silent {
+		delete(t.peers, name)
 	}
 }
 
 // hear records a peer's heartbeat.
 func (t *tracker) hear(name string, h heartbeat) {
-	t.peers[name] = lastHeard{h.level, t.round}
+	t.peers[name] = h.level
 	t.own.inUse = t.own.inUse || h.inUse
 }
 
@@ -118,8 +104,8 @@ func (t *tracker) ready() (names []string) {
 		}
 	}
 	add(t.self, t.own.level)
-	for name, heard := range t.peers {
-		add(name, heard.level)
+	for name, level := range t.peers {
+		add(name, level)
 	}
 	slices.Sort(names)
 	return names

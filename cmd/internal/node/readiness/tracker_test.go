@@ -12,15 +12,16 @@ type cluster struct {
 	nodes        map[string]*tracker
 	observed     map[string]Level
 	cut          map[string]bool // from all others
+	cutFor       map[string]int  // rounds
 	disconnected map[string]int  // in how many rounds
 }
 
 var names = []string{"n1", "n2", "n3", "n4"}
 
 func newCluster() *cluster {
-	c := &cluster{map[string]*tracker{}, map[string]Level{}, map[string]bool{}, map[string]int{}}
+	c := &cluster{map[string]*tracker{}, map[string]Level{}, map[string]bool{}, map[string]int{}, map[string]int{}}
 	for _, name := range names {
-		c.nodes[name], c.observed[name] = &tracker{self: name, peers: map[string]lastHeard{}}, Ready
+		c.nodes[name], c.observed[name] = &tracker{self: name, peers: map[string]Level{}}, Ready
 	}
 	c.run(1)
 	return c
@@ -28,8 +29,14 @@ func newCluster() *cluster {
 
 func (c *cluster) run(rounds int) {
 	for range rounds {
+		for _, name := range names {
+			if c.cutFor[name]++; !c.cut[name] {
+				c.cutFor[name] = 0
+			}
+		}
 		for name, t := range c.nodes {
-			t.beginRound(c.observed[name])
+			isHeard := func(other string) bool { return max(c.cutFor[name], c.cutFor[other]) <= silentRounds }
+			t.beginRound(c.observed[name], slices.DeleteFunc(slices.Clone(names), isHeard))
 		}
 		for name, t := range c.nodes {
 			for other, from := range c.nodes {
@@ -138,7 +145,7 @@ func TestCutOffNodeNeverNamesOnlyItself(t *testing.T) {
 // A node of 0.12.0 that has hidden from older Sentinels does so until it restarts.
 func TestHiddenNodeIsReady(t *testing.T) {
 	t.Parallel()
-	if h, _ := decodeHeartbeat([]byte{byte(Impaired), flagHidden}); h.level != Ready {
+	if h, _ := decodeOlderHeartbeat([]byte{byte(Impaired), flagHidden}); h.level != Ready {
 		t.Errorf("it is read as %+v", h)
 	}
 }
