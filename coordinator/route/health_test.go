@@ -20,7 +20,7 @@ func TestStoreFailures(t *testing.T) {
 			if time.Sleep(degradedFor - 1); !s.isRecent("n1", degradedFor) || s.isRecent("n2", degradedFor) {
 				t.Errorf("after failure %d, the wrong node is avoided", i)
 			}
-			if time.Sleep(1); s.isRecent("n1", degradedFor) {
+			if time.Sleep(time.Nanosecond); s.isRecent("n1", degradedFor) {
 				t.Errorf("failure %d is not forgotten", i)
 			}
 		}
