@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
-	"slices"
 
 	"github.com/dynaring/dynaring/replica/collection/rank"
 	"github.com/dynaring/dynaring/storage"
@@ -115,7 +114,7 @@ func (l *Loader) unexpiredSample(cursor uint64, count, wanted int) ([]version.Fi
 	if err != nil || near.maxSkipped > 0 {
 		return found, err
 	}
-	if found = slices.DeleteFunc(found, func(f version.Field) bool { return !l.isInHash(&f) }); len(found) >= wanted {
+	if len(found) >= wanted {
 		return found, nil
 	}
 	if found, err = l.sampleByExpiry(count); err != nil {
@@ -150,7 +149,7 @@ func (l *Loader) unexpiredNames(now int64, limit int) ([][]byte, error) {
 
 func (l *Loader) isUnexpired(f *version.Field) bool {
 	at := l.Head.FieldExpiry(f)
-	return at == 0 || at > l.Now
+	return (at == 0 || at > l.Now) && l.isInHash(f) // the row of a removed field has no expiry either
 }
 
 func (l *Loader) isPersistent(f *version.Field) bool {
