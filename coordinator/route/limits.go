@@ -112,6 +112,12 @@ func (rt *Router) AnyMayBePaused() bool {
 	return r != nil && slices.ContainsFunc(r.Names(), rt.peers.MayBePaused)
 }
 
+// IsReconnectingTo reports whether a peer is probably silent only because this node was cut off a moment ago.
+// Connections recover one after the other.
+func (rt *Router) IsReconnectingTo(node string) bool {
+	return time.Now().UnixNano()-rt.isolatedAt.Load() < int64(wire.MaxBusy) && rt.peers.MayBePaused(node)
+}
+
 // AwaitReachable waits until need of a slot's owners and hintHolders can be reached. It waits for as long as an owner
 // may only be paused. Otherwise it waits for ReconnectGrace, and not at all once the shortage has lasted for LongOutage.
 func (rt *Router) AwaitReachable(ctx context.Context, p *ring.Preference, hintHolders func(*ring.Preference) []string, need int) {
@@ -124,6 +130,9 @@ func (rt *Router) AwaitReachable(ctx context.Context, p *ring.Preference, hintHo
 		}
 		now := time.Now()
 		rt.shortSince.CompareAndSwap(0, now.UnixNano())
+		if rt.CountReachable(2, p.Owners, hintHolders(p)) < 2 {
+			rt.isolatedAt.Store(now.UnixNano())
+		}
 		lasts := now.Sub(began) >= ReconnectGrace || now.UnixNano()-rt.shortSince.Load() >= int64(LongOutage)
 		if lasts && !slices.ContainsFunc(p.Owners, rt.peers.MayBePaused) || now.Sub(began) >= wire.MaxBusy || ctx.Err() != nil {
 			return
