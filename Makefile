@@ -55,7 +55,8 @@ run: ## Run a cluster of three nodes on ports 7001, 7002 and 7003; unlike make b
 # was installed, so it is not used.
 test = go run ./cmd/internal/testreport $(1) -vet=off -count=1 -timeout $(TIMEOUT)
 TIMEOUT := 1h
-test race: TIMEOUT := 10m
+test: TIMEOUT := 10m
+race: TIMEOUT := 20m
 UNITS = $$(go list ./... | grep -v -e /sim$$ -e /blackbox$$)
 CMD_UNITS = $$(go list ./cmd/... | grep -v -e /sim$$ -e /blackbox$$ -e /layers$$)
 # A plain go test ./... must pass too. Compiling everything again without GOFLAGS would double CI's time, so these
