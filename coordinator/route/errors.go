@@ -124,11 +124,19 @@ func (e *UncertainError) Error() string {
 	return text
 }
 
-// BehindError says that this node has missed too many writes to a large collection to run
-// commands on it. Node is an owner that has them.
-type BehindError struct{ Node string }
+// BehindError says that this node cannot run commands on a key, because it has missed too many writes to a large
+// collection, or has no room for those that it has missed. Node is an owner that has them.
+type BehindError struct {
+	Node     string
+	DiskFull error // nil: the writes are too many
+}
+
+func (e *BehindError) Unwrap() error { return e.DiskFull }
 
 func (e *BehindError) Error() string {
+	if e.DiskFull != nil {
+		return e.DiskFull.Error()
+	}
 	return "this node has missed too much of the key, but " + e.Node + " can run the command: nothing was started here"
 }
 

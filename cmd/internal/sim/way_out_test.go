@@ -605,6 +605,41 @@ func TestReadsFindHintsOfFullOwners(t *testing.T) {
 	}
 }
 
+// The disk that fills first misses writes. Once all are full, its node leads slots again, but has no room to catch up.
+func TestFullOwnerPassesOnWhatItHasMissed(t *testing.T) {
+	const keys = 12 // each node leads some
+	inSite(t, 3, withMinFreeDisk, func(s *siteRun) {
+		fill := func(nodes ...string) {
+			for _, node := range nodes {
+				s.Node(node).Disk.SetFree(stallMinFree * 5 / 8)
+			}
+			time.Sleep(2 * time.Second)
+		}
+		s.each("eu2", keys, "RPUSH {#}long"+strings.Repeat(" element", 1000))
+		s.writeTables()
+		fill("eu1")
+		for i := range keys {
+			for _, name := range strings.Fields("a b c d e f long") {
+				s.await("eu2", fmt.Sprintf("LPUSH {%d}%s v", i, name), "(integer)")
+			}
+		}
+		fill("eu2", "eu3")
+		for i := range keys {
+			for _, step := range [][2]string{
+				{"LINDEX {#}long 0", "v"},
+				{"LPOP {#}long", "v"},
+				{"DEL {#}a", "(integer) 1"},
+				{"DEL {#}b {#}c", "(integer) 2"},
+				{"DEL {#}d elsewhere", "(integer) 1"},
+				{"LPOP {#}e", "v"},
+				{"EVAL return(redis.call('DEL',KEYS[1])) 1 {#}f", "(integer) 1"},
+			} {
+				s.want("eu1", strings.ReplaceAll(step[0], "#", fmt.Sprint(i)), step[1])
+			}
+		}
+	})
+}
+
 // A node starts and serves reads on a disk whose reserve is used up.
 func TestStartWithoutReserve(t *testing.T) {
 	inSite(t, 1, withMinFreeDisk, func(s *siteRun) {
