@@ -109,8 +109,12 @@ test-release: dist ## Run the real image, and install, upgrade and remove the re
 	DYNARING_TEST_IMAGE=$$(echo '$(CURDIR)'/dist/*_image_$$(go env GOARCH).tar) $(call test,-C $(DIST) ./...)
 
 CORE := ./coordinator ./coordinator/txn ./coordinator/quorum ./replica ./ring/peer
-race: ## The short tests of the core under the race detector
-	$(ROOMY) RAPID_CHECKS=10 $(call test,-race $(CORE))
+# Under the race detector, a store is over ten times slower. So of the two packages whose tests open many, only the tests
+# that start goroutines or merge requests run here, and all in test-long. The detector multiplies the heap, so ROOMY is not used.
+CONCURRENT = $$(awk -F'[ (]' '/^func / {name = $$2} \
+  name ~ /^Test/ && (/\.Go\(|\tgo |^func TestMerged/ || FILENAME !~ /^..(coordinator|replica).[a-z0-9_]*\.go/) {printf "|%s", name; name = ""}' $(CORE:=/*_test.go))
+race: ## The core's short tests of concurrency, under the race detector
+	DYNARING_TEST_LEVEL=short RAPID_CHECKS=10 $(call test,-race -run "^($(CONCURRENT))$$" $(CORE))
 
 compile: ## Fill Go's cache for make test
 	$(ROOMY) go build ./...
