@@ -13,6 +13,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 const (
@@ -111,6 +113,7 @@ func (u *customer) run(command []string) error {
 // TestCartsSurviveNodes: several clients fill small and large sets and hashes, while the nodes
 // are killed and restarted one after the other. At the end every node has all the data.
 func TestCartsSurviveNodes(t *testing.T) {
+	testenv.Long(t) // TestClientsSurviveANode kills a node too
 	t.Parallel()
 	clients := filepath.Join(root, "testdata", "clients")
 	programs := map[string][]string{

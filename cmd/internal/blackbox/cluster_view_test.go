@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // clusterClient returns a cluster-aware client whose seed address is a node's plain view.
@@ -161,6 +163,7 @@ func clusterClientKeyspace(t *testing.T, rdb *redis.ClusterClient) {
 // While a cluster-aware client works, a node is killed, comes back, and is killed again. The
 // application gets no error, and nothing is lost.
 func TestClusterClientThroughFailure(t *testing.T) {
+	testenv.Long(t) // TestClientsSurviveANode has cluster-aware clients too
 	t.Parallel()
 	c := startCluster(t, 5)
 	victim := c.n(3)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/cmd/internal/launch"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestJoinerWithConflictingFlags: a joining node whose flags conflict with the cluster's
@@ -53,6 +54,7 @@ func TestJoinerAdoptsClusterSettings(t *testing.T) {
 // TestJoinLosesNothing: nodes that join a cluster with data take over their share, while
 // clients read and write it.
 func TestJoinLosesNothing(t *testing.T) {
+	testenv.Long(t) // TestClientsThroughChanges has a join too
 	t.Parallel()
 	c := startCluster(t, 1)
 	const keys = 200

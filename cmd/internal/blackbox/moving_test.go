@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestApplicationsMove follows docs/guide/moving-from-redis.md: BullMQ and a session store move
@@ -32,6 +34,7 @@ func TestApplicationsMove(t *testing.T) {
 		m.wantNothingLost("redis://" + old.addr)
 	})
 	t.Run("without PSYNC, with TLS and users, and a node killed", func(t *testing.T) {
+		testenv.Long(t)
 		t.Parallel()
 		const user = "app on >secret ~* &* +@all"
 		certs, port := makeClientCerts(t), freePorts(t, 4)

@@ -50,6 +50,7 @@ func TestPartitions(t *testing.T) {
 
 // TestSlowNetwork: delays of 10 to 20 ms and 1 % packet loss between all nodes.
 func TestSlowNetwork(t *testing.T) {
+	testenv.Long(t) // the simulation has the same fault
 	t.Parallel()
 	c := startLab(t, 3, "--durability", "one")
 	l := startLoad(t, c)

@@ -5,6 +5,8 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // What a node may need for itself and all strangers on the ports between nodes.
@@ -57,6 +59,7 @@ const (
 func TestStrangersOnPortsBetweenNodes(t *testing.T) {
 	t.Parallel()
 	t.Run("without a secret or TLS", func(t *testing.T) {
+		testenv.Long(t)
 		t.Parallel()
 		floodPortsBetweenNodes(startCluster(t, 3), "DYNp\x01\x01\xff\xff", gossipPushPull)
 	})

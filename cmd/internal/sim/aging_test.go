@@ -199,7 +199,7 @@ func growths(young, old []reading) (all []string) {
 // seeds have different loads.
 func TestAging(t *testing.T) {
 	var seeds []uint64
-	everyChange := []string{"queue", "renewed string", "deleted set", "leaderboard"}
+	everyChange := []string{"queue", "deleted set"}
 	for i, load := range agingLoads {
 		if testenv.IsLong() || slices.Contains(everyChange, load.name) {
 			seeds = append(seeds, uint64(len(agingLoads)+i))
@@ -227,6 +227,9 @@ func TestBusyListCatchesUp(t *testing.T) {
 	o.Knobs.PagedBytes, o.Knobs.FieldsPageBytes, o.Knobs.RecentLogBytes = 64<<10, 16<<10, 16<<10
 	for rank, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
+			if rank > 0 {
+				testenv.Long(t)
+			}
 			inSiteWith(t, 3, o, func(s *siteRun) {
 				owners := ownersOf(t, func(_ string, words ...string) (any, error) { return s.client("eu1").Do(words...) }, "k")
 				a := &agingRun{siteRun: s, load: agingLoad{cycle: "RPUSH k NEW; LPOP k", count: "LLEN k"}, node: owners[2], pause: 5 * time.Millisecond}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // clockSteps are how far a wall clock is set wrong, in either direction.
@@ -67,6 +69,9 @@ func TestClockSteps(t *testing.T) {
 	for _, seed := range chosenSeeds([]uint64{1, 2, 3}) {
 		nodes := 1 + 2*int(seed%3)
 		t.Run(fmt.Sprintf("seed=%d,nodes=%d", seed, nodes), func(t *testing.T) {
+			if nodes == 5 {
+				testenv.Long(t)
+			}
 			inSite(t, nodes, nil, func(s *siteRun) { s.stepClocks(rand.New(rand.NewPCG(seed, 0))) })
 		})
 	}

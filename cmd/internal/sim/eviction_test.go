@@ -79,7 +79,7 @@ func drawEvictionRun(seed uint64) evictionRun {
 func TestEvictionUnderFaults(t *testing.T) {
 	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9}
 	if !testenv.IsLong() || raceEnabled {
-		seeds = []uint64{2, 3}
+		seeds = []uint64{3}
 	}
 	runEvictionSeeds(t, drawEvictionRun, chosenSeeds(seeds))
 }

@@ -9,11 +9,16 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestFieldExpiryUnderFaults is TestRandom with clients that mostly use fields that expire.
 func TestFieldExpiryUnderFaults(t *testing.T) {
-	seeds := []uint64{24, 103}
+	seeds := []uint64{103}
+	if testenv.IsLong() {
+		seeds = append(seeds, 24)
+	}
 	if *simSeed != 0 {
 		seeds = nil
 		for i := range *simRuns {

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/gray"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // sickNode is the node that gets the faults.
@@ -95,6 +96,9 @@ var grayFaults = []grayFault{
 // No failure of one node is worse for the other nodes' clients than its death (invariant: gray failure).
 func TestGrayFailure(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
+		if nodes == 5 && !testenv.IsLong() {
+			continue
+		}
 		dead := runGrayFault(t, nodes, death)
 		for _, f := range grayFaults {
 			t.Run(fmt.Sprint(nodes, " nodes, one ", f.name), func(t *testing.T) {

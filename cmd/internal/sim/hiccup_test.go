@@ -54,7 +54,7 @@ func TestHiccups(t *testing.T) {
 			for i, length := range h.lengths {
 				for _, times := range []int{1, 3} {
 					t.Run(fmt.Sprintf("%d nodes/%s/%v/%d times", nodes, h.name, length, times), func(t *testing.T) {
-						if times == 1 || i < len(h.lengths)-1 && (nodes == 5 || i != 2) {
+						if times == 1 || nodes == 5 || i < len(h.lengths)-1 && i != 2 {
 							testenv.Long(t)
 						}
 						inSite(t, nodes, nil, func(s *siteRun) {

@@ -26,11 +26,11 @@ var (
 )
 
 // fixedSeeds are the seeds of `make test-long`. Together they cover most of what Draw can
-// draw. shortSeeds cover it too, with a quarter of the work, and are run every time. Under
+// draw. shortSeeds have every kind of membership change, and are run every time. Under
 // -race only the first ones are run. `make soak` runs new seeds.
 var (
-	fixedSeeds = append(shortSeeds, 3, 4, 6, 9, 10, 19, 25, 33, 39)
-	shortSeeds = []uint64{2, 17, 59, 24, 47, 53, 37}
+	fixedSeeds = append(shortSeeds, 24, 47, 53, 37, 3, 4, 6, 9, 10, 19, 25, 33, 39)
+	shortSeeds = []uint64{2, 17, 59}
 )
 
 // hang is a run's limit in real time. A synctest bubble stops for ever if a goroutine waits
@@ -77,9 +77,9 @@ func TestRandomSites(t *testing.T) {
 
 // TestRandomScripts is TestRandom and TestRandomSites, in turns, with most commands in scripts.
 func TestRandomScripts(t *testing.T) {
-	seeds := []uint64{2, 17, 31, 24, 59, 23, 47, 53, 37, 11}
+	seeds := []uint64{2, 31, 17, 24, 59, 23, 47, 53, 37, 11}
 	if !testenv.IsLong() || raceEnabled {
-		seeds = seeds[:3]
+		seeds = seeds[:2]
 	}
 	runSeeds(t, func(seed uint64) Run {
 		r := Draw(seed)

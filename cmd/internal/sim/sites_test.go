@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // localLatency is far more than a command takes within a site, and less than one way to another site.
@@ -325,6 +327,7 @@ func TestSitesServeNothingFromEmptyDisks(t *testing.T) {
 
 // A value arrives although it takes longer to cross the link than a message may live.
 func TestSitesSlowLink(t *testing.T) {
+	testenv.Long(t) // TestSitesFarApart has a slow link too
 	const size = 8_000_000
 	inSite(t, 3, nil, func(s *siteRun) {
 		set := func(node, key string) {

@@ -9,11 +9,15 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/sim/memdisk"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestRandomUsers runs the faults of further seeds with hardly any load but the changes to users.
 func TestRandomUsers(t *testing.T) {
-	first, runs := uint64(100), 4
+	first, runs := uint64(100), 2
+	if testenv.IsLong() {
+		runs = 4
+	}
 	if *simSeed != 0 {
 		first, runs = *simSeed, *simRuns
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 const serviceHost = release + "." + domain
@@ -173,6 +174,7 @@ func TestSingleNode(t *testing.T) {
 
 // The second site is installed first, and must wait rather than found a cluster.
 func TestTwoSites(t *testing.T) {
+	testenv.Long(t) // TestKillAndScale runs the chart too
 	t.Parallel()
 	const common = "--set=copies=2,auth.existingSecret=credentials"
 	first := withReplicas(t, 2, common, "--set=site.name=east,site.founder=self,site.join={west-headless."+domain+":7379}")
