@@ -26,7 +26,7 @@ simulate() {
   if [ -n "${EXACT:-}" ]; then
     exec "${replay[@]}" -seed "$1" -log "$logs/seed-$1.history"
   fi
-  exec "$binary" -test.run '^Test(Random|WayOut)$' -test.v -sim.seed="$1" -sim.log="$logs/seed-$1.history"
+  exec "$binary" -test.run '^Test(Random|WayOut|Linearizability)$' -test.v -sim.seed="$1" -sim.log="$logs/seed-$1.history"
 }
 
 # repeats SEED prints the command that repeats its failure. It runs in the
@@ -42,7 +42,7 @@ repeats() {
   if wait "$run"; then
     rm -f "$out.log" "$out.history"
     echo "seed $seed passes in $orders orders of make replay. Until it fails again:" \
-      "go test ./cmd/internal/sim -count=20 -failfast -run 'Test(Random|WayOut)\$' -sim.seed=$seed"
+      "go test ./cmd/internal/sim -count=20 -failfast -run 'Test(Random|WayOut|Linearizability)\$' -sim.seed=$seed"
   else
     tail -n 1 "$out.log"
   fi

@@ -1,0 +1,89 @@
+package blackbox
+
+import (
+	"math/rand/v2"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
+	"github.com/dynaring/dynaring/cmd/internal/linearize"
+	"github.com/dynaring/dynaring/resp/fidelity"
+	"github.com/dynaring/dynaring/storage/testenv"
+)
+
+// Clients of the plain, replica and cluster ports of healthy nodes see one order (invariant: linearizability).
+func TestLinearizability(t *testing.T) {
+	t.Parallel()
+	c := newSentinelCluster(t)
+	c.found()
+	eventually(t, "the cluster settles", c.n(1).settled)
+	addrs, clusterPorts := map[string]string{}, map[string]string{}
+	var anyKey []string
+	for _, s := range c.nodes {
+		plain, replica, cluster := s.name, s.name+" (replica port)", s.name+" (cluster port)"
+		addrs[plain], addrs[replica], addrs[cluster] = s.addr(), s.addrAt(s.port+launch.ReplicaOffset), s.clusterAddr()
+		anyKey, clusterPorts[s.clusterAddr()] = append(anyKey, plain, replica), cluster
+	}
+	router := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{c.n(1).clusterAddr()}})
+	defer router.Close()
+	servers := func(m linearize.Mix, key string) []string {
+		if !m.FitsCluster() || rand.IntN(3) > 0 {
+			return anyKey
+		}
+		master, err := router.MasterForKey(t.Context(), key)
+		if err != nil {
+			t.Error(err)
+			return anyKey
+		}
+		return []string{clusterPorts[master.Options().Addr]}
+	}
+	checkMixes(t, false, servers, func(name string) (net.Conn, error) { return net.Dial("tcp", addrs[name]) })
+}
+
+// The checker's model allows all that Redis does.
+func TestLinearizabilityOfRedis(t *testing.T) {
+	t.Parallel()
+	testenv.Medium(t)
+	socket := fidelity.Start(t, testenv.Redis8, fidelity.Needs{})
+	servers := func(linearize.Mix, string) []string { return []string{"redis"} }
+	checkMixes(t, true, servers, func(string) (net.Conn, error) { return net.Dial("unix", socket) })
+}
+
+// checkMixes runs a subtest for each mix. strict says that the servers keep the order of all pipelines.
+func checkMixes(t *testing.T, strict bool, servers func(linearize.Mix, string) []string, dial func(string) (net.Conn, error)) {
+	const races = 4 // at a time
+	rounds := 2
+	if testenv.IsLong() {
+		rounds = 25
+	}
+	target := linearize.Target{Servers: servers, Dial: dial, RoundTrip: 2 * time.Millisecond, LargeBytes: 17 << 10}
+	var recorders [races]*linearize.Recorder
+	for i := range recorders {
+		recorders[i] = linearize.NewRecorder(target, rand.Uint64())
+		defer recorders[i].Close()
+	}
+	for _, mix := range linearize.Mixes() {
+		if mix.Strict && !strict {
+			continue
+		}
+		t.Run(mix.Name, func(t *testing.T) {
+			histories := make([]*linearize.History, races*rounds)
+			var recording sync.WaitGroup
+			for i, recorder := range recorders {
+				recording.Go(func() {
+					for round := range rounds {
+						histories[round*races+i] = recorder.Record(mix)
+					}
+				})
+			}
+			recording.Wait()
+			if err := linearize.Check(histories); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}

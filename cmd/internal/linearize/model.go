@@ -1,0 +1,109 @@
+package linearize
+
+import (
+	"slices"
+
+	"github.com/anishathalye/porcupine"
+)
+
+// state is one Redis, with the keys a and b in each of two databases.
+type state struct {
+	keys     [4]value
+	sessions [clients]session
+}
+
+type session struct {
+	db        int
+	watches   [4]bool
+	dirty     bool // a watched key has changed
+	pipelined int  // how many requests of the current pipeline have run
+}
+
+var model = (&porcupine.NondeterministicModel{
+	Init: func() []any { return []any{state{}} },
+	Step: func(before, op, _ any) []any { return before.(state).step(op.(*operation)) },
+	Equal: func(x, y any) bool {
+		a, b := x.(state), y.(state)
+		return a.sessions == b.sessions && slices.EqualFunc(a.keys[:], b.keys[:], func(v, w value) bool {
+			return v.head == w.head && slices.Equal(v.elements, w.elements)
+		})
+	},
+}).ToModel()
+
+// step returns the states that can follow an operation: none if its replies are impossible.
+func (s state) step(op *operation) (next []any) {
+	if s.sessions[op.client].pipelined != op.position {
+		return nil
+	}
+	s.sessions[op.client].pipelined = (op.position + 1) % op.pipeline
+	if op.pending {
+		next = append(next, s)
+	}
+	for _, s := range s.expiries(op) {
+		if e := (execution{state: &s, op: op}); e.matches() {
+			next = append(next, s)
+		}
+	}
+	return next
+}
+
+// expiries returns the states that an operation can find, as keys expire. An expired key is gone for all
+// later operations, whatever the clocks of their nodes say.
+func (s state) expiries(op *operation) []state {
+	states := []state{s}
+	for key, v := range s.keys {
+		if v.latest == 0 || op.answered.time < v.earliest {
+			continue
+		}
+		for i := range states {
+			if op.sent.time <= v.latest {
+				states = append(states, states[i])
+			}
+			states[i].store(key, value{})
+		}
+	}
+	return states
+}
+
+func (s *state) store(key int, v value) {
+	if v.kind != "string" && v.kind != "stream" && len(v.elements) == 0 {
+		v = value{}
+	}
+	s.keys[key] = v
+	for i := range s.sessions {
+		if s.sessions[i].watches[key] {
+			s.sessions[i].dirty = true
+		}
+	}
+}
+
+// execution applies one operation to a state.
+type execution struct {
+	*state
+	op *operation
+	// observed is the server's reply to the current command. It settles what Redis is free to choose: the
+	// member that SPOP takes, and the ID that XADD makes.
+	observed string
+}
+
+// matches runs the operation, and reports whether the model's replies are the server's.
+func (e *execution) matches() bool {
+	aborted := false
+	if s := e.session(); e.op.wrapper == "MULTI" {
+		aborted, s.dirty, s.watches = s.dirty, false, [4]bool{}
+	}
+	if aborted || e.op.replies == nil {
+		return aborted && e.op.replies == nil
+	}
+	for i, args := range e.op.commands {
+		if e.observed = e.op.replies[i]; e.run(args...) != e.observed {
+			return false
+		}
+	}
+	return true
+}
+
+func (e *execution) session() *session       { return &e.sessions[e.op.client] }
+func (e *execution) index(key string) int    { return 2*e.session().db + int(key[0]-'a') }
+func (e *execution) get(key string) value    { return e.keys[e.index(key)] }
+func (e *execution) put(key string, v value) { e.store(e.index(key), v) }
