@@ -31,7 +31,7 @@
 //
 // # Files
 //
-//	pipeline.go    one client's batch of commands, run in waves (waves.go)
+//	pipeline.go    one client's batch of commands, run in waves (waves.go, wave_order.go)
 //	units.go       keeping MSET, DEL and MGET on one slot atomic in such a batch
 //	snapshot.go    the same for reads such as SINTER
 //	retry.go       running commands again that were refused before they started

@@ -264,15 +264,16 @@ func (n *fakeNode) Ejection() outlier.Ejection { return outlier.Ejection{} }
 
 func (n *fakeNode) ReachesOtherSite() bool { return false }
 
-// Merger returns one that merges nothing, as fakeTwoPhase cannot abort.
+// Merger returns one that merges nothing, as fakeTwoPhase takes no locks.
 func (n *fakeNode) Merger() *txn.Merger { return txn.NewMerger() }
 
 func (n *fakeNode) Begin(txn.Options) txn.TwoPhase {
-	return fakeTwoPhase{n: n}
+	return fakeTwoPhase{n, map[string]*version.Cell{}}
 }
 
 type fakeTwoPhase struct {
-	n *fakeNode
+	n    *fakeNode
+	undo map[string]*version.Cell // the old cell of the last key of each write
 }
 
 func (t fakeTwoPhase) Prepare(ctx context.Context, x *txn.Batch) error {
@@ -281,9 +282,15 @@ func (t fakeTwoPhase) Prepare(ctx context.Context, x *txn.Batch) error {
 		if err != nil {
 			return err
 		}
+		key := x.Commands[i].Key
+		before, _ := t.n.Local(key)
 		one := x.Exec
 		one.Commands = x.Commands[i : i+1]
 		t.n.Forward(ctx, cmp.Or(node, t.n.name), &one)
+		after, _ := t.n.Local(key)
+		if _, known := t.undo[cellName(key)]; !known && after != before {
+			t.undo[cellName(key)] = before
+		}
 		if string(x.Commands[i].Args[0]) == command.Unchanged && x.Commands[i].Reply[0] == '-' {
 			break
 		}
@@ -295,7 +302,16 @@ func (fakeTwoPhase) Commit(context.Context, txn.Effects) error { return nil }
 func (fakeTwoPhase) Written(uint16) []wire.Key                 { return nil }
 func (fakeTwoPhase) Slots() []uint16                           { return nil }
 func (fakeTwoPhase) SideOf(uint16) int                         { return 0 }
-func (fakeTwoPhase) Abort()                                    {}
+
+func (t fakeTwoPhase) Abort() {
+	t.n.mu.Lock()
+	defer t.n.mu.Unlock()
+	for name, cell := range t.undo {
+		if t.n.cells[name] = cell; cell == nil {
+			delete(t.n.cells, name)
+		}
+	}
+}
 
 func (fakeTwoPhase) Lock(context.Context, []uint16, bool) ([]uint16, error) { return nil, nil }
 

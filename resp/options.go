@@ -78,6 +78,9 @@ type Options struct {
 	// Standalone makes the plain view say that there is no cluster: see [dispatch.Caller.SeesCluster].
 	Standalone bool
 
+	// StrictOrder makes each command of a pipeline take effect after all earlier ones, whatever their slots.
+	StrictOrder bool
+
 	// OnDisk: an acknowledged write is on the disk of this node. AllOnDisk: it is on the
 	// disk of every node that acknowledged it.
 	OnDisk, AllOnDisk bool

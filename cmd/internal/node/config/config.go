@@ -128,6 +128,8 @@ type Config struct {
 	MaxSiblings   int           // versions that a client write may leave in a cell
 	Databases     int           // how many databases clients of the plain view can select
 
+	PipelineOrder string // OrderSlot or OrderStrict
+
 	Redis70 bool // announce Redis 7.0, and leave the later fields out of replies
 
 	LogLevel slog.Level
@@ -172,11 +174,18 @@ const (
 	ModeStandalone = "standalone" // the plain view says that there is no cluster
 )
 
+// Values of Config.PipelineOrder.
+const (
+	OrderSlot   = "slot"   // commands on different slots may run side by side
+	OrderStrict = "strict" // each command follows all earlier ones
+)
+
 // Default returns the settings of a node that is started without flags.
 func Default() Config {
 	return Config{
 		Addr:           "127.0.0.1:6379",
 		AddrMode:       ModeBoth,
+		PipelineOrder:  OrderSlot,
 		ClientCerts:    ClientCerts{AuthClients: "yes", AuthClientsUser: "off"},
 		N:              3,
 		R:              2,
