@@ -197,7 +197,7 @@ func (c *conn) runBatch() bool {
 	}
 	waits := c.session.blocked != nil
 	if c.protocolErr != nil && !c.session.Closed && !waits {
-		b.buf = proto.AppendError(b.buf, c.protocolErr.Error())
+		b.buf, c.session.Closed = proto.AppendError(b.buf, c.protocolErr.Error()), true
 	}
 	c.s.Counters.AddBatch(b.Now, int64(ran), b.failed, b.Keys.Found, b.Keys.Missed)
 	c.s.Traffic.AddBatch(&b.answered, b.failed, b.lapStart.Sub(c.arrived))
@@ -206,13 +206,18 @@ func (c *conn) runBatch() bool {
 		output.Cork(c.Conn)
 	}
 	if cache := c.session.Cache; cache.EverTracked() {
-		c.s.Tracker.FinishBatch(cache, b.failed > 0, func() { b.writeReplies() })
+		c.s.Tracker.FinishBatch(cache, b.failed > 0, func() {
+			if !c.session.Closed {
+				b.buf = b.out.AppendHeld(b.buf)
+			}
+			b.writeReplies()
+		})
 	} else {
 		b.sendReplies()
 	}
 	c.batch, c.replied = c.batch[ran:], b.sent > 0
 	c.s.putBatch(b)
-	return (c.protocolErr == nil || waits) && !c.session.Closed && !last
+	return !c.session.Closed && !last
 }
 
 // setIdleDeadline sets the deadline of the next read from the idle timeout (CONFIG SET

@@ -447,3 +447,20 @@ func TestOwnMessageFollowsTheReply(t *testing.T) {
 		a.hears(":2", heard)
 	})
 }
+
+func TestNothingFollowsTheLastReply(t *testing.T) {
+	for last, want := range map[string]string{"QUIT": "+OK", "*x": "-ERR Protocol error: invalid multibulk length"} {
+		t.Run(last, func(t *testing.T) {
+			blocked(t, func(t *testing.T, _ *fakeNode, a, b *talker) {
+				a.say("SUBSCRIBE news")
+				a.send(last)
+				synctest.Wait() // the server is writing the reply
+				b.say("PUBLISH news late")
+				a.hears(want)
+				if rest, err := readReply(a.r); err == nil {
+					t.Errorf("%q follows", rest)
+				}
+			})
+		})
+	}
+}

@@ -212,3 +212,28 @@ func TestScriptTracksWhatItReads(t *testing.T) {
 		}
 	})
 }
+
+// A client library may use its cache as soon as it has the reply to its write, and waits for no further input.
+func TestOwnInvalidationComesWithTheReply(t *testing.T) {
+	for _, pipeline := range []string{"SET k v", "SET k v\r\nGET large", "SET k v\r\nKEYS *"} {
+		t.Run(pipeline, func(t *testing.T) {
+			blocked(t, func(t *testing.T, n *fakeNode, a, _ *talker) {
+				n.do(n.client(), words("SETRANGE large 100000 x"), words("SET "+strings.Repeat("x", DefaultMaxKey)+" v"))
+				a.say("HELLO 3", "CLIENT TRACKING ON", "GET k")
+				n.fault = func(op string, _ []byte) error {
+					for _, c := range n.server.Clients.All() {
+						if op == "write" && c.Cache.Mode() != nil {
+							n.server.HandleChanges(changeOf("k", n.server.Tracker.WriterID(c.Cache)))
+						}
+					}
+					return nil
+				}
+				a.send(pipeline)
+				first := make([]byte, 100)
+				if size, err := a.Conn.Read(first); !strings.Contains(string(first), invalidate("k")) {
+					t.Errorf("the first write is %q, %v", first[:size], err)
+				}
+			})
+		})
+	}
+}

@@ -273,9 +273,7 @@ func (o *Outbox) Abandon() {
 
 // Drain refuses further pushes, and waits until everything is sent or the client is evicted.
 func (o *Outbox) Drain() {
-	o.mu.Lock()
-	o.mu.ending = true
-	o.mu.Unlock()
+	o.EndPushes()
 	o.AwaitSent()
 }
 

@@ -78,6 +78,28 @@ func (o *Outbox) ReleasePushes() {
 	}
 }
 
+// AppendHeld appends the pushes that are held to replies, so that the client gets both in one write.
+func (o *Outbox) AppendHeld(replies []byte) []byte {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, piece := range o.mu.behind {
+		o.addWaiting(-len(piece))
+		replies = append(replies, piece...)
+	}
+	o.mu.behind = nil
+	return replies
+}
+
+// EndPushes refuses further pushes and drops those that are held, so that none follows the last reply.
+func (o *Outbox) EndPushes() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, piece := range o.mu.behind {
+		o.addWaiting(-len(piece))
+	}
+	o.mu.ending, o.mu.behind = true, nil
+}
+
 // SetProtocol sets the protocol of later pushes.
 func (o *Outbox) SetProtocol(protocol int) {
 	o.mu.Lock()

@@ -31,6 +31,8 @@ type batchState struct {
 	replied  bool                // some replies have been sent
 	holdAll  bool                // no invalidation may come before the next replies
 	deferred invalidations       // to be sent after the replies
+	wrote    bool                // deferred has a write of the client itself
+	repeated invalidations       // sent early, and to be sent again after the replies
 	skipped  invalidations       // own writes to keys in reads: NOLOOP drops them, unless a command fails
 }
 

@@ -16,7 +16,8 @@ import (
 //   - for another client's write at once, if the client may have cached the key;
 //   - also after the replies if the current batch reads the key, as a reply may have the old
 //     value;
-//   - for its own write only after the replies, as in Redis, and under NOLOOP not at all.
+//   - for its own write in one write with the replies, as in Redis, or ahead of those that are sent early,
+//     and under NOLOOP not at all.
 
 // invalidation is one message: keys that the client has to drop from its cache.
 type invalidation struct {
@@ -123,6 +124,7 @@ func (t *Tracker) invalidate(c *Client, m invalidation, by uint64, read *reader)
 		}
 	case own, batch.holdAll, isReading && read != nil && read.Since == c.batch.Load() && !batch.replied: // it cannot have cached the key yet
 		batch.deferred.add(m)
+		batch.wrote = batch.wrote || own
 	default:
 		if now = true; isReading {
 			batch.deferred.add(reading)

@@ -105,8 +105,28 @@ func (t *Tracker) RecordReads(c *Client, keys [][]byte, caching bool) {
 	t.opts.Subscribe(wire.Subscription{Changes: true})
 }
 
-// FinishBatch ends a client's batch of commands. It calls sendReplies, and then sends the
-// invalidations that were deferred until after the replies. failed says that some reply is an error.
+// InvalidateOwnWrites sends the deferred invalidations at once if the client's batch has written. Those of keys
+// that the batch reads are repeated at its end, because a reply with the old value may be still to come.
+func (t *Tracker) InvalidateOwnWrites(c *Client) {
+	var due invalidations
+	c.mu.Lock()
+	mode, batch := c.mode, &c.current
+	if mode != nil && batch.wrote && !batch.holdAll {
+		due, batch.deferred, batch.wrote = batch.deferred, invalidations{}, false
+	}
+	for _, m := range due.all {
+		if reading, ok := batch.filterReads(m); ok {
+			batch.repeated.add(reading)
+		}
+	}
+	c.mu.Unlock()
+	for _, m := range due.all {
+		t.send(c, mode, m)
+	}
+}
+
+// FinishBatch ends a client's batch of commands. The deferred invalidations follow the replies: sendReplies finds
+// them among the held pushes, unless they go to another client. failed says that some reply is an error.
 func (t *Tracker) FinishBatch(c *Client, failed bool, sendReplies func()) {
 	c.out.HoldPushes()
 	c.mu.Lock()
@@ -114,16 +134,25 @@ func (t *Tracker) FinishBatch(c *Client, failed bool, sendReplies func()) {
 	c.batch.Add(1)
 	c.current = batchState{}
 	c.mu.Unlock()
-	sendReplies()
+	for _, m := range ended.repeated.all {
+		ended.deferred.add(m)
+	}
 	if failed { // a write that has failed may have been stored after a later read
 		for _, m := range ended.skipped.all {
 			ended.deferred.add(m)
 		}
 	}
+	inOneWrite := mode != nil && (mode.Redirect == 0 || mode.Redirect == c.id)
+	if !inOneWrite {
+		sendReplies()
+	}
 	if mode != nil {
 		for _, m := range ended.deferred.all {
 			t.send(c, mode, m)
 		}
+	}
+	if inOneWrite {
+		sendReplies()
 	}
 	c.out.ReleasePushes()
 }
