@@ -30,6 +30,8 @@ type blockedClient struct {
 	reply any  // for the client, once it is known
 	done  bool // the reply is known
 
+	popped *command.Reply // of the attempt that has succeeded
+
 	wakeup session.Wakeup
 }
 
@@ -106,19 +108,33 @@ func (b *batch) beginWait(r *dispatch.Command, args [][]byte) {
 // fails. If the client was woken, and has disconnected or lost its login meanwhile, what the
 // attempt has popped is put back.
 func (b *batch) tryBlocked(w *blockedClient, woken bool) {
-	p := b.Pipeline()
-	reply, ok, err := w.Try(b.Context, p)
+	reply, ok, err := w.Try(b.Context, b.Pipeline())
 	switch {
 	case err != nil:
 		w.reply, w.done = err, true
 	case ok && woken && (b.ss.Killed() || output.HungUp(b.ss.Socket) || !b.ss.CatchUp(b.s.Logins)):
-		if err := w.GiveBack(b.Context, p, &reply); err != nil {
-			b.s.Log.Error("cannot put back what was popped for a blocked client that has disconnected", "err", err)
-		}
-		b.ss.Closed = true
+		b.giveBack(w, &reply)
 	case ok:
-		w.reply, w.done = b.encoded(w.ClientReply(&reply)), true
+		w.reply, w.done, w.popped = b.encoded(w.ClientReply(&reply)), true, &reply
 	}
+}
+
+// giveBack puts back what was popped for a client that is gone, and ends its session.
+func (b *batch) giveBack(w *blockedClient, popped *command.Reply) {
+	if err := w.GiveBack(b.Context, b.Pipeline(), popped); err != nil {
+		b.s.Log.Error("cannot put back what was popped for a blocked client that has disconnected", "err", err)
+	}
+	b.ss.Closed = true
+}
+
+// missesReply reports whether the client certainly does not get the last reply. A client that has hung up may have
+// closed only its sending half, as netcat does, so the reply has to be sent to find out.
+func (b *batch) missesReply() bool {
+	if b.ss.Closed || b.out == nil || !output.HungUp(b.ss.Socket) {
+		return b.ss.Closed
+	}
+	b.sendReplies()
+	return b.ss.Closed || b.out.IsRejected()
 }
 
 // retryBlocked makes another attempt for a client that was woken, if it may still run its command.
@@ -143,6 +159,9 @@ func (b *batch) endWait(w *blockedClient) {
 	}
 	if w.done {
 		b.runNow(w.command, w.args, dispatch.Always(w.reply))
+	}
+	if w.popped != nil && b.missesReply() {
+		b.giveBack(w, w.popped)
 	}
 }
 

@@ -3,12 +3,16 @@ package resp
 import (
 	"fmt"
 	"io"
+	"net"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/waitq"
+	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
@@ -309,4 +313,39 @@ func TestPausedClientsAreBlocked(t *testing.T) {
 		b.asks("RPUSH l x", ":1")
 		a.hears("*2 $1 l $1 x")
 	})
+}
+
+// A job goes back if its client hangs up during the pop. A client that has only finished sending gets the job.
+func TestHangUpDuringPop(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux tells whether a reply has arrived")
+	}
+	for _, reads := range []bool{false, true} {
+		n := newFake(t, 1, Options{}).nodes[0]
+		n.do(n.client(), words("RPUSH jobs a b"))
+		popping, hungUp := make(chan struct{}), make(chan struct{})
+		pause := sync.OnceFunc(func() { close(popping); <-hungUp })
+		n.fault = func(string, []byte) error { pause(); return nil }
+		c, want := dialTCP(t, n)(), "a b"
+		c.send("BLPOP jobs 0")
+		if <-popping; reads {
+			c.Conn.(*net.TCPConn).CloseWrite()
+		} else {
+			c.Close()
+		}
+		for !output.HungUp(n.server.Clients.All()[0].Socket) {
+			time.Sleep(time.Millisecond)
+		}
+		if close(hungUp); reads {
+			c.hears("*2 $4 jobs $1 a")
+			want = "b"
+		}
+		for len(n.server.Clients.All()) > 0 {
+			time.Sleep(time.Millisecond)
+		}
+		if got := strings.Join(bulks(n.do(n.client(), words("LRANGE jobs 0 -1"))), " "); got != want {
+			t.Errorf("the queue has %q, want %q", got, want)
+		}
+	}
 }

@@ -15,6 +15,15 @@ func Unacknowledged(c net.Conn) (n int) {
 	return n
 }
 
+// WasReset reports whether a TCP connection has ended although this end has not closed it.
+func WasReset(c net.Conn) (reset bool) {
+	control(c, func(fd uintptr) {
+		_, err := unix.Getpeername(int(fd))
+		reset = err == unix.ENOTCONN
+	})
+	return reset
+}
+
 // Cork sets TCP_CORK: the kernel holds back what is written from now on, and sends it together
 // with the FIN. On other connections it does nothing.
 func Cork(c net.Conn) {
