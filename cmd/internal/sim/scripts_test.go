@@ -122,3 +122,13 @@ func TestScriptBeyondTheWholeLimit(t *testing.T) {
 		s.want("eu1", "DBSIZE", "(integer) 300")
 	})
 }
+
+func TestTimeOfScriptsNeverRunsBack(t *testing.T) {
+	besideSlot(t, func(s *siteRun, node, near string) {
+		const now = "local t = redis.call('TIME') return t[1] * 1e6 + t[2]"
+		times, err := s.client(node).Pipeline([]string{"EVAL", now, "1", near}, []string{"EVAL", now, "1", "{far}"}, []string{"EVAL", now, "1", near})
+		if err != nil || !slices.IsSortedFunc(times, func(a, b any) int { return int(a.(int64) - b.(int64)) }) {
+			t.Error(times, err)
+		}
+	})
+}
