@@ -183,3 +183,22 @@ func TestDamagedAndAlone(t *testing.T) {
 		}
 	})
 }
+
+// A transaction that meets a damaged row at its leader runs at another owner, as a whole and once.
+func TestDamageTearsNoTransaction(t *testing.T) {
+	for at := range 2 {
+		uncached(t, 3, func(r *rig) {
+			run, owners := r.pipelines(true), r.list("k").Owners
+			n := r.nodes[owners[at]]
+			run(n, "SET {k}a old", "SET {k}b old")
+			time.Sleep(time.Second)
+			r.nodes[owners[0]].damage("{k}b")
+			for _, c := range run(n, "SET {k}a new", "SET {k}b new") {
+				cell, err := n.read(string(c.Key.Key), 2)
+				if c.Failed() != nil || text(cell) != "new" {
+					t.Errorf("%s at %s: %v; the key is %q, %v", c.Args, n.name, c.Failed(), text(cell), err)
+				}
+			}
+		})
+	}
+}

@@ -8,8 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/keyspace"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/stats"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 const errTooLate = "ERR the script has run for more than 1m0s, and was ended: nothing that it did is kept"
@@ -92,4 +95,42 @@ func TestScriptCallsAreCounted(t *testing.T) {
 			t.Errorf("%d errors: %v", all, codes)
 		}
 	})
+}
+
+// A node that begins to stop owns no slots any more, but finishes the scripts that it has admitted.
+func TestStopTearsNoScript(t *testing.T) {
+	t.Parallel()
+	n := newFake(t, 1, Options{}).nodes[0]
+	ss := n.client()
+	ss.View = topology.ClusterView
+	n.fault = func(string, []byte) error { n.down = true; return nil }
+	if got := n.do(ss, words(`EVAL "redis.call('incr', KEYS[1]) return redis.call('incr', '{k}more')" 1 k`)); string(got) != ":1\r\n" {
+		t.Errorf("%q", got)
+	}
+}
+
+// Only a command's own error keeps the other writes of its script or transaction.
+func TestFailureOfNodesLeavesNothing(t *testing.T) {
+	t.Parallel()
+	noQuorum := &route.NoQuorumError{Op: "read", Need: 2}
+	for failure, want := range map[error]string{noQuorum: "-NOQUORUM", errDisk: "-ERR this node"} {
+		for _, lines := range [][]string{
+			{`EVAL "redis.call('set', 'a', 1) redis.call('incr', 'bad')" 0`},
+			{`EVAL "redis.pcall('incr', 'bad') redis.call('set', 'a', 1)" 0`},
+			{`EVAL "redis.call('set', 'a', 1) pcall(redis.call, 'scan', 0)" 0`},
+			{"MULTI", "SET a 1", "INCR bad", "EXEC"},
+			{"MULTI", "SET a 1", "SCAN 0", "EXEC"},
+		} {
+			n := newFake(t, 1, Options{}).nodes[0]
+			n.scanFault = func(keyspace.Position) error { return failure }
+			n.fault = func(_ string, key []byte) error { return map[string]error{"bad": failure}[string(key)] }
+			ss, got := n.client(), ""
+			for _, line := range lines {
+				got = string(n.do(ss, words(line)))
+			}
+			if left := string(n.do(ss, words("EXISTS a"))); !strings.HasPrefix(got, want) || left != ":0\r\n" {
+				t.Errorf("%s: %q, and EXISTS answers %q", lines, got, left)
+			}
+		}
+	}
 }

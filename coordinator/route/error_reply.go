@@ -77,6 +77,12 @@ func IsUnavailable(err error) bool {
 	return slices.Contains([]string{"UNCERTAIN", "NOQUORUM", "LOADING", "BUSY", "TRYAGAIN"}, command.Fault(text).Code())
 }
 
+// IsNodeFault is IsUnavailable, and also true if the node that ran the command has failed, or its disk has.
+func IsNodeFault(err error) bool {
+	text, _ := Fault(err, func(vclock.Actor) string { return "" })
+	return IsUnavailable(err) || strings.HasPrefix(text, "ERR this node") || strings.HasPrefix(text, "ERR nothing was stored")
+}
+
 // uncertainText prints the write's dot with its node's name instead of the actor's id.
 func uncertainText(e *UncertainError, name func(vclock.Actor) string) string {
 	text := "UNCERTAIN " + e.Error()

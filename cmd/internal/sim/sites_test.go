@@ -132,6 +132,7 @@ func TestSitesHome(t *testing.T) {
 		s.want("us2", "SELECT 1", "OK")
 		s.want("us2", "SET free v", "OK")
 		s.want("us2", "MOVE free 0", "-READONLY")
+		s.want("us2", "EVAL redis.call('del','free')redis.call('select',0)redis.pcall('set','free','v') 0", "-READONLY")
 		s.want("us2", "GET free", "v")
 
 		const jobs = 400
