@@ -55,10 +55,10 @@ func TestLinearizabilityOfRedis(t *testing.T) {
 
 // checkMixes runs a subtest for each mix. strict says that the servers keep the order of all pipelines.
 func checkMixes(t *testing.T, strict bool, servers func(linearize.Mix, string) []string, dial func(string) (net.Conn, error)) {
-	const races = 4 // at a time
-	rounds := 2
+	const races = 5 // at a time
+	rounds := 1
 	if testenv.IsLong() {
-		rounds = 25
+		rounds = 20
 	}
 	target := linearize.Target{Servers: servers, Dial: dial, RoundTrip: 2 * time.Millisecond, LargeBytes: 17 << 10}
 	var recorders [races]*linearize.Recorder

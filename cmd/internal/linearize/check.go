@@ -112,7 +112,7 @@ func describe(ops []operation) string {
 	}), "\n")
 }
 
-// filler matches the tail of a large value, and a run of the arguments of $pad.
-var filler = regexp.MustCompile(`__+|(777\d{4})(?: 777\d{4}){3,}`)
+// padding matches a run of the arguments of $pad.
+var padding = regexp.MustCompile(`(777\d{4})(?: 777\d{4}){3,}`)
 
-func abbreviate(text string) string { return filler.ReplaceAllString(text, "$1…") }
+func abbreviate(text string) string { return padding.ReplaceAllString(text, "$1…") }

@@ -20,7 +20,7 @@ func parseHistory(text string) []*History {
 		line, reply, _ := strings.Cut(line, " = ")
 		words := strings.SplitN(line, " ", 4)
 		op := operation{request: parseRequest(words[3]), client: number(words[0]), server: "n1", sent: at(words[1]), answered: at(words[2]), pipeline: 1}
-		if reply != "aborted" {
+		if op.target = new(Target); reply != "aborted" {
 			op.replies = strings.Split(reply, " & ")
 		}
 		own := h.ops[op.client]

@@ -49,19 +49,19 @@ func (e *execution) run(command ...string) string {
 	if old.kind != "" && old.kind != kind {
 		return wrongType
 	}
-	v, run := old, (*value).runOnCollection
+	v, run := old, e.runOnCollection
 	if kind == "string" {
-		run = (*value).runOnString
+		run = e.runOnString
 	}
 	v.kind, old.kind = kind, kind
-	reply := run(&v, name, args[1:], e.observed)
+	reply := run(&v, name, args[1:])
 	if v.head != old.head || !slices.Equal(v.elements, old.elements) {
 		e.put(args[0], v)
 	}
 	return reply
 }
 
-func (v *value) runOnString(name string, args []string, _ string) string {
+func (e *execution) runOnString(v *value, name string, args []string) string {
 	old := cmp.Or(v.text, null)
 	switch name {
 	case "GETSET":
@@ -83,13 +83,13 @@ func (v *value) runOnString(name string, args []string, _ string) string {
 		return v.text
 	case "APPEND", "STRLEN":
 		v.text += strings.Join(args, "")
-		return strconv.Itoa(len(v.text))
+		return strconv.Itoa(len(v.text) + strings.Count(v.text, ellipsis)*(e.op.target.LargeBytes-len(ellipsis)))
 	}
 	return old
 }
 
-func (v *value) runOnCollection(name string, args []string, observed string) string {
-	had := len(v.elements)
+func (e *execution) runOnCollection(v *value, name string, args []string) string {
+	had, observed := len(v.elements), e.observed
 	switch name {
 	case "HLEN", "LLEN", "SCARD", "ZCARD", "XLEN":
 		return strconv.Itoa(had)
@@ -215,7 +215,7 @@ func (e *execution) runOnKeys(name string, args []string) string {
 		to := 2*number(args[1]) + e.index(key)%2
 		return count(e.keys[to].kind == "" && e.move(key, to))
 	default:
-		return e.runOnCollections(name, args)
+		return e.runAcrossCollections(name, args)
 	}
 	return ok
 }
@@ -239,15 +239,15 @@ func (e *execution) changeExpiry(name string, args []string) bool {
 	case "EXPIRE":
 		v.ttl = number(args[1])
 	case "PEXPIRE":
-		life, margin := time.Duration(number(args[1]))*time.Millisecond, e.op.skew+time.Millisecond // servers count whole milliseconds
+		life, margin := time.Duration(number(args[1]))*time.Millisecond, e.op.target.Skew+time.Millisecond // servers count whole milliseconds
 		v.earliest, v.latest = e.op.sent.time+life-margin, e.op.answered.time+life+margin
 	}
 	e.put(args[0], v)
 	return true
 }
 
-// runOnCollections runs the commands that can take several collections. Their mixes have keys of one type.
-func (e *execution) runOnCollections(name string, args []string) string {
+// runAcrossCollections runs the commands that can take several collections. Their mixes have keys of one type.
+func (e *execution) runAcrossCollections(name string, args []string) string {
 	switch name {
 	case "SUNION":
 		return array(slices.Compact(sorted(append(e.get(args[0]).names(), e.get(args[1]).names()...)))...)

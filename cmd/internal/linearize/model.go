@@ -1,6 +1,7 @@
 package linearize
 
 import (
+	"hash/maphash"
 	"slices"
 
 	"github.com/anishathalye/porcupine"
@@ -28,7 +29,21 @@ var model = (&porcupine.NondeterministicModel{
 			return v.head == w.head && slices.Equal(v.elements, w.elements)
 		})
 	},
+	Hash: func(s any) uint64 { return s.(state).hash() },
 }).ToModel()
+
+var hashSeed = maphash.MakeSeed()
+
+// hash spares the search most comparisons of states.
+func (s state) hash() (sum uint64) {
+	for _, v := range s.keys {
+		sum = 31*sum + maphash.String(hashSeed, v.text)
+		for _, e := range v.elements {
+			sum = 31*sum + maphash.String(hashSeed, e.name)
+		}
+	}
+	return sum
+}
 
 // step returns the states that can follow an operation: none if its replies are impossible.
 func (s state) step(op *operation) (next []any) {

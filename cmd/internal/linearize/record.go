@@ -27,6 +27,7 @@ const (
 	numberUnit = 1000    // each $n is a multiple, so that it can be recognized after increments, or as a TTL
 	firstPad   = 7770000 // $pad counts up from here
 	padLength  = 140
+	ellipsis   = "…" // stands for the bulk of a large value, which would slow the search
 )
 
 // Target describes the servers under test.
@@ -75,6 +76,7 @@ func (r *Recorder) Close() {
 type History struct {
 	mix           Mix
 	keys          []string // the real names of a and b
+	filler        string   // what the servers get for an ellipsis
 	began         time.Time
 	unique, ticks atomic.Int64
 
@@ -90,7 +92,7 @@ type operation struct {
 	server             string
 	position, pipeline int // its index in its pipeline, and the pipeline's length
 	sent, answered     moment
-	skew               time.Duration
+	target             *Target
 	pending            bool // the history was cut before the reply, so it need not have taken effect
 }
 
@@ -110,6 +112,7 @@ func (r *Recorder) Record(m Mix) *History {
 		tagB = tagA
 	}
 	h := &History{mix: m, began: time.Now(), keys: []string{fmt.Sprintf("{%x}a0", tagA), fmt.Sprintf("{%x}b0", tagB)}}
+	h.filler = strings.Repeat("_", first.LargeBytes)
 	first.runStep(h, m.first)
 	r.race(h)
 	first.runStep(h, m.last)
@@ -175,7 +178,7 @@ func (c *client) expand(h *History, word, order string) (args []string) {
 		word = order[1:]
 	case "$v":
 		if word = fmt.Sprint("v", h.unique.Add(1)); h.mix.large {
-			word += strings.Repeat("_", c.LargeBytes)
+			word += ellipsis
 		}
 	case "$n":
 		word = fmt.Sprint(numberUnit * h.unique.Add(1))
@@ -222,7 +225,7 @@ func (c *client) exchange(h *History, server string, requests []request) (err er
 				return err
 			}
 		}
-		op := operation{request: r, client: c.id, server: server, position: i, pipeline: len(requests), sent: sent, answered: h.now(), skew: c.Skew}
+		op := operation{request: r, client: c.id, server: server, position: i, pipeline: len(requests), sent: sent, answered: h.now(), target: &c.Target}
 		if op.replies, err = h.decode(r, reply); err != nil {
 			return err
 		}

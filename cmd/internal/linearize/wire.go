@@ -14,7 +14,7 @@ const casScript = "local v = redis.call('GET', KEYS[1]) if (v or 'nil') == ARGV[
 
 // encode returns the commands that a server gets for a request.
 func (h *History) encode(r request) [][]string {
-	commands := each(r.commands, func(args []string) []string { return each(args, h.realName) })
+	commands := each(r.commands, func(args []string) []string { return each(args, h.encodeArg) })
 	switch {
 	case r.wrapper == "MULTI":
 		return slices.Concat([][]string{{"MULTI"}}, commands, [][]string{{"EXEC"}})
@@ -26,14 +26,14 @@ func (h *History) encode(r request) [][]string {
 	return commands
 }
 
-func (h *History) realName(arg string) string {
+func (h *History) encodeArg(arg string) string {
 	switch arg {
 	case "a", "b":
 		return h.keys[arg[0]-'a']
 	case "b*": // a pattern of SORT, by which the element 0 names b
 		return strings.TrimSuffix(h.keys[1], "0") + "*"
 	}
-	return arg
+	return strings.ReplaceAll(arg, ellipsis, h.filler)
 }
 
 // encodeScript returns a script that answers as EXEC would. Each command has one key, which comes first.
@@ -86,7 +86,7 @@ func (h *History) formatReply(command string, reply any) (_ string, err error) {
 		if at := slices.Index(h.keys, string(r)); at >= 0 {
 			return "ab"[at : at+1], nil
 		}
-		return string(r), nil
+		return strings.ReplaceAll(string(r), h.filler, ellipsis), nil
 	case []any:
 		items := make([]string, len(r))
 		for i := 0; i < len(r) && err == nil; i++ {

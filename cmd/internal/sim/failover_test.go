@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -22,11 +23,13 @@ func TestFailoverOfSetAndGet(t *testing.T) {
 		{"powerless", "crash n1 silent", "start n1"},
 		{"frozen", "freeze n1", "thaw n1"},
 	}
-	for i, nodes := range []int{3, 5, 7} {
-		for j, outage := range outages {
-			for k, ahead := range []time.Duration{0, 1500 * time.Millisecond, time.Hour} {
-				t.Run(fmt.Sprintf("%d nodes/%s/%v ahead", nodes, outage.name, ahead), func(t *testing.T) {
-					if (i+j)%3 != k { // the rest has each pair of size, outage and clock once
+	medium := []string{"3 nodes/frozen/1.5s ahead", "3 nodes/powerless/0s ahead", "5 nodes/frozen/1h0m0s ahead", "7 nodes/killed/1.5s ahead"}
+	for _, nodes := range []int{3, 5, 7} {
+		for _, outage := range outages {
+			for _, ahead := range []time.Duration{0, 1500 * time.Millisecond, time.Hour} {
+				name := fmt.Sprintf("%d nodes/%s/%v ahead", nodes, outage.name, ahead)
+				t.Run(name, func(t *testing.T) {
+					if !slices.Contains(medium, name) {
 						testenv.Long(t)
 					}
 					settledCluster(t, nodes, uint64(*simRuns), func(t *testing.T, c *Cluster, rng *rand.Rand) {

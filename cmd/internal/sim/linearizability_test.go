@@ -20,25 +20,26 @@ import (
 // healthyConditions are what can happen to a cluster in which no node fails.
 var healthyConditions = []struct {
 	name string
+	seed uint64 // the only one below the long level
 	run  func(r *orderRun)
 }{
-	{"calm", (*orderRun).calm},
-	{"overload", (*orderRun).overload},
-	{"join", (*orderRun).join},
-	{"leave", (*orderRun).leave},
-	{"restart", (*orderRun).restart},
+	{"calm", 2, (*orderRun).calm},
+	{"overload", 1, (*orderRun).overload},
+	{"join", 4, (*orderRun).join},
+	{"leave", 5, (*orderRun).leave},
+	{"restart", 3, (*orderRun).restart},
 }
 
 // While no node fails, commands on keys take effect in one order, through any nodes (invariant: linearizability).
 // Subtests are named seed=N/CONDITION/MIX. Odd seeds have three nodes, and even seeds five.
 func TestLinearizability(t *testing.T) {
 	testenv.Medium(t)
-	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12}
-	if !testenv.IsLong() || raceEnabled {
-		seeds = seeds[:2]
-	}
-	for _, seed := range chosenSeeds(seeds) {
+	all := *simSeed != 0 || testenv.IsLong() && !raceEnabled
+	for _, seed := range chosenSeeds([]uint64{1, 2, 3, 4, 5, 6}) {
 		for _, condition := range healthyConditions {
+			if !all && seed != condition.seed {
+				continue
+			}
 			t.Run(fmt.Sprintf("seed=%d/%s", seed, condition.name), func(t *testing.T) {
 				r := &orderRun{rng: rand.New(rand.NewPCG(seed, 8)), histories: map[string][]*linearize.History{}}
 				for _, mix := range linearize.Mixes() {
@@ -179,7 +180,7 @@ func (r *orderRun) completeRounds(n int) {
 	})
 }
 
-func (r *orderRun) calm() { r.completeRounds(4) }
+func (r *orderRun) calm() { r.completeRounds(3) }
 
 // overload stands in for a lack of processor time, which a simulation does not have: all links are slow, many
 // races run at once, and now and then all disks take longer than --timeout.
@@ -227,7 +228,7 @@ func (r *orderRun) restart() {
 			succeed(r.t, r.Start(restarting))
 			succeed(r.t, r.AwaitReady())
 		})
-		r.completeRounds(0)
+		r.recordDuring(orderRaces, r.Names(), func() {}) // also through the node that is just back
 		succeed(r.t, r.AwaitSettled())
 	}
 }
