@@ -3,6 +3,8 @@ package blackbox
 import (
 	"math/rand/v2"
 	"net"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -18,7 +20,20 @@ import (
 // Clients of the plain, replica and cluster ports of healthy nodes see one order (invariant: linearizability).
 func TestLinearizability(t *testing.T) {
 	t.Parallel()
+	checkAllPorts(t, slices.DeleteFunc(linearize.Mixes(), func(m linearize.Mix) bool { return m.Strict }))
+}
+
+func TestLinearizabilityOfStrictPipelines(t *testing.T) {
+	t.Parallel()
+	pipelines := slices.DeleteFunc(linearize.Mixes(), func(m linearize.Mix) bool { return !strings.HasPrefix(m.Name, "pipe-") })
+	checkAllPorts(t, pipelines, "--pipeline-order", "strict")
+}
+
+func checkAllPorts(t *testing.T, mixes []linearize.Mix, args ...string) {
 	c := newSentinelCluster(t)
+	for _, s := range c.nodes {
+		s.args = append(s.args, args...)
+	}
 	c.found()
 	eventually(t, "the cluster settles", c.n(1).settled)
 	addrs, clusterPorts := map[string]string{}, map[string]string{}
@@ -41,7 +56,7 @@ func TestLinearizability(t *testing.T) {
 		}
 		return []string{clusterPorts[master.Options().Addr]}
 	}
-	checkMixes(t, false, servers, func(name string) (net.Conn, error) { return net.Dial("tcp", addrs[name]) })
+	checkMixes(t, mixes, servers, func(name string) (net.Conn, error) { return net.Dial("tcp", addrs[name]) })
 }
 
 // The checker's model allows all that Redis does.
@@ -50,11 +65,11 @@ func TestLinearizabilityOfRedis(t *testing.T) {
 	testenv.Medium(t)
 	socket := fidelity.Start(t, testenv.Redis8, fidelity.Needs{})
 	servers := func(linearize.Mix, string) []string { return []string{"redis"} }
-	checkMixes(t, true, servers, func(string) (net.Conn, error) { return net.Dial("unix", socket) })
+	checkMixes(t, linearize.Mixes(), servers, func(string) (net.Conn, error) { return net.Dial("unix", socket) })
 }
 
-// checkMixes runs a subtest for each mix. strict says that the servers keep the order of all pipelines.
-func checkMixes(t *testing.T, strict bool, servers func(linearize.Mix, string) []string, dial func(string) (net.Conn, error)) {
+// checkMixes runs a subtest for each mix.
+func checkMixes(t *testing.T, mixes []linearize.Mix, servers func(linearize.Mix, string) []string, dial func(string) (net.Conn, error)) {
 	const races = 5 // at a time
 	rounds := 1
 	if testenv.IsLong() {
@@ -66,10 +81,7 @@ func checkMixes(t *testing.T, strict bool, servers func(linearize.Mix, string) [
 		recorders[i] = linearize.NewRecorder(target, rand.Uint64())
 		defer recorders[i].Close()
 	}
-	for _, mix := range linearize.Mixes() {
-		if mix.Strict && !strict {
-			continue
-		}
+	for _, mix := range mixes {
 		t.Run(mix.Name, func(t *testing.T) {
 			histories := make([]*linearize.History, races*rounds)
 			var recording sync.WaitGroup

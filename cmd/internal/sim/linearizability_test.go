@@ -41,9 +41,9 @@ func TestLinearizability(t *testing.T) {
 				continue
 			}
 			t.Run(fmt.Sprintf("seed=%d/%s", seed, condition.name), func(t *testing.T) {
-				r := &orderRun{rng: rand.New(rand.NewPCG(seed, 8)), histories: map[string][]*linearize.History{}}
+				r := &orderRun{rng: rand.New(rand.NewPCG(seed, 8)), strict: seed%5 == 0, histories: map[string][]*linearize.History{}}
 				for _, mix := range linearize.Mixes() {
-					if mix.Strict {
+					if mix.Strict && !r.strict {
 						continue
 					}
 					t.Run(mix.Name, func(t *testing.T) {
@@ -74,6 +74,7 @@ type orderRun struct {
 	rng     *rand.Rand
 	clients *memnet.Host
 	mixes   []linearize.Mix
+	strict  bool          // --pipeline-order
 	skew    time.Duration // between any two clocks, at most
 	jitter  time.Duration // the longest delay between two nodes
 
@@ -92,6 +93,9 @@ func (r *orderRun) start(t *testing.T, seed uint64) {
 	o.Knobs.ValueRowBytes, o.Knobs.SplitBytes = min(o.Knobs.ValueRowBytes, 256), min(o.Knobs.SplitBytes, 512) // large mixes always pass these
 	o.Configure = func(_ string, cfg *config.Config) {
 		cfg.Partitions = 16 // so that each step of a join or leave meets some race
+		if r.strict {
+			cfg.PipelineOrder = config.OrderStrict
+		}
 	}
 	r.t, r.Cluster, r.jitter = t, NewCluster(o), 20*time.Millisecond
 	r.clients = r.Net.Host("clients", "127.0.1.1")
