@@ -160,7 +160,7 @@ var lines = [][]string{
 var folders = []string{"cmd", "resp", "antientropy", "coordinator", "replica", "ring", "storage"}
 
 // outside are packages that see dynaring only as its users do.
-var outside = []string{"cmd/internal/blackbox", "cmd/internal/gray", "cmd/internal/linearize", "cmd/internal/launch", "cmd/internal/layers", "cmd/internal/netlab", "cmd/internal/replay", "resp/fidelity", "storage/testenv"}
+var outside = []string{"cmd/internal/blackbox", "cmd/internal/gray", "cmd/internal/launch", "cmd/internal/layers", "cmd/internal/linearize", "cmd/internal/netlab", "cmd/internal/replay", "resp/fidelity", "storage/testenv"}
 
 // pure packages do no I/O and start no goroutine.
 var pure = []string{

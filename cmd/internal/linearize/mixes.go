@@ -1,6 +1,7 @@
 package linearize
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -121,6 +122,11 @@ func Mixes() []Mix {
 // FitsCluster reports whether Redis Cluster would take the commands of the mix.
 func (m Mix) FitsCluster() bool {
 	return !m.CrossSlot && !strings.Contains(m.steps, "SELECT") && !strings.Contains(m.steps, "b*")
+}
+
+// Commands returns the names of the commands that race, without those inside transactions and scripts.
+func (m Mix) Commands() []string {
+	return each(parseRequests(m.steps), func(r request) string { return cmp.Or(r.wrapper, r.commands[0][0]) })
 }
 
 var readCommands = strings.Fields(`GET STRLEN TTL TYPE MGET EXISTS HGET HMGET HLEN HVALS LLEN LRANGE SORT_RO SISMEMBER SCARD SMEMBERS

@@ -1,10 +1,12 @@
-package linearize
+package sim
 
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/dynaring/dynaring/cmd/internal/linearize"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 )
@@ -35,9 +37,9 @@ func TestMixesCoverAllPaths(t *testing.T) {
 		t.Fatal(err)
 	}
 	var covered []string
-	for _, m := range Mixes() {
-		for _, r := range parseRequests(m.steps) {
-			if c := table.Find(each(r.commands[0], func(arg string) []byte { return []byte(arg) })); c != nil && r.wrapper == "" {
+	for _, m := range linearize.Mixes() {
+		for _, name := range m.Commands() {
+			if c := table.Named(strings.ToLower(name)); c != nil {
 				covered = append(covered, pathsOf(c)...)
 			}
 		}
