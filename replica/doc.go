@@ -57,6 +57,7 @@
 //	expiring                   the index of the hashes whose fields expire
 //	hint, recent, changefeed   accounts of hints, the log of recent deltas, the change feed
 //	unconfirmed                the one-phase commits that no second node holds yet
+//	keyage                     for how long each key has been unchanged
 //	pin                        the keys whose tombstones must stay, as an old copy may exist
 //	damage, disktime, panics   corrupt rows, disk latency, containment of panics
 //	knobs                      the thresholds and fast paths that the simulation varies

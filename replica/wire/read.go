@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"iter"
+	"math"
+	"time"
 
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
@@ -13,10 +15,11 @@ import (
 // KindRead is a digest read: it compares cells with the requester's digests, and fetches those
 // that differ.
 //
-//	request  flags 1 (1: without values, 2: of a stand-in, 4: of collections, 8: with leaves),
+//	request  flags 1 (1: without values, 2: of a stand-in, 4: of collections, 8: with leaves, 64: ordered),
 //	         n, n × (key, digest 8; with flag 8: leaf 8;
 //	         with flag 4: 32 for Exchange, 48 for ForCommand; names n, n × bytes; bytes observed)
-//	answer   n, n × (status 1, and if it is Found: cell; if it is Delta: cell, bytes observed)
+//	answer   n, n × (status 1, and if it is Found: cell; if it is Delta: cell, bytes observed;
+//	         with flag 64: age in µs)
 const (
 	flagStripped    = 1
 	flagFallback    = 2
@@ -24,6 +27,7 @@ const (
 	flagLeaves      = 8
 	flagExchange    = 32
 	flagForCommand  = 16
+	flagOrdered     = 64
 	minQueryBytes   = minKeyBytes + 8
 )
 
@@ -87,6 +91,9 @@ type Answer struct {
 	// replica's log does not reach back far enough, and the collection is too large for an
 	// answer: KindFields has to fetch it.
 	Observed vclock.DotSet
+	// Age is, in the answer to an ordered read, for how long the key has been unchanged at its slot's leader. It is 0 if the
+	// replica cannot answer as that leader now.
+	Age time.Duration
 }
 
 // IsAhead reports whether the requester lacks more than the replica's log of recent writes
@@ -126,6 +133,14 @@ func AppendFallbackRead(dst []byte, queries []Query) []byte {
 // IsFallbackRead reports whether a KindRead request asks for what a fallback keeps.
 func IsFallbackRead(body []byte) bool { return len(body) > 0 && body[0]&flagFallback != 0 }
 
+// SetOrdered says whether a KindRead request is for the leader of its slots, whose answers have an Age.
+func SetOrdered(body []byte, ordered bool) {
+	body[0] = body[0]&^flagOrdered | flagIf(ordered, flagOrdered)
+}
+
+// IsOrderedRead reports what SetOrdered has said.
+func IsOrderedRead(body []byte) bool { return len(body) > 0 && body[0]&flagOrdered != 0 }
+
 // AsOwnerRead returns the same request as one that asks an owner.
 func AsOwnerRead(body []byte) []byte {
 	out := bytes.Clone(body)
@@ -147,7 +162,7 @@ type ReadRequest struct {
 func ParseRead(body []byte) ReadRequest {
 	q := ReadRequest{reader: reader{Reader: codec.Read(body)}}
 	flags := q.Byte()
-	q.Check(flags&^(flagStripped|flagFallback|flagCollections|flagLeaves) == 0)
+	q.Check(flags&^(flagStripped|flagFallback|flagCollections|flagLeaves|flagOrdered) == 0)
 	q.Stripped, q.collections, q.leaves = flags&flagStripped != 0, flags&flagCollections != 0, flags&flagLeaves != 0
 	q.n = q.Count(minQueryBytes)
 	return q
@@ -235,9 +250,28 @@ func AppendAnswer(dst []byte, a *Answer) []byte {
 	return dst
 }
 
+// AppendAge appends an [Answer.Age].
+func AppendAge(dst []byte, age time.Duration) []byte {
+	return binary.AppendUvarint(dst, uint64(age.Microseconds()))
+}
+
+// ReadAge reads what AppendAge has appended.
+func ReadAge(r *codec.Reader) time.Duration {
+	return time.Duration(r.UpTo(math.MaxUint32)) * time.Microsecond
+}
+
 // DecodeAnswers appends the answers to a KindRead request of n queries to dst. The cells do not
 // alias body.
 func DecodeAnswers(dst []Answer, body []byte, n int) ([]Answer, error) {
+	return decodeAnswers(dst, body, n, false)
+}
+
+// DecodeOrderedAnswers is DecodeAnswers for an ordered read.
+func DecodeOrderedAnswers(dst []Answer, body []byte, n int) ([]Answer, error) {
+	return decodeAnswers(dst, body, n, true)
+}
+
+func decodeAnswers(dst []Answer, body []byte, n int, ordered bool) ([]Answer, error) {
 	r := reader{Reader: codec.Read(body)}
 	r.Check(r.Uint() == uint64(n))
 	for i := 0; i < n && !r.Bad; i++ {
@@ -251,6 +285,9 @@ func DecodeAnswers(dst []Answer, body []byte, n int) ([]Answer, error) {
 				a.Cell = r.cell(bytes.Clone(b))
 			}
 			a.Observed = r.dotSet()
+		}
+		if ordered {
+			a.Age = ReadAge(&r.Reader)
 		}
 		dst = append(dst, a)
 	}

@@ -126,7 +126,7 @@ var lines = [][]string{
 	{"replica/filter", "replica/wire"},
 	{
 		"replica/cache", "replica/collection/overlay", "replica/collection/rank", "replica/collection/secondary",
-		"replica/merkle", "replica/panics", "replica/recent", "replica/unconfirmed",
+		"replica/keyage", "replica/merkle", "replica/panics", "replica/recent", "replica/unconfirmed",
 	},
 	{"replica/budget", "replica/knobs"},
 
