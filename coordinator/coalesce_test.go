@@ -95,7 +95,8 @@ func TestClientsShareMessages(t *testing.T) {
 func TestLoneRequestDoesNotWait(t *testing.T) {
 	t.Parallel()
 	bubble(t, 3, Options{}, func(rig *rig) {
-		r, n := rig.reader(), rig.nodes["n1"]
+		r, n := rig.reader(), rig.nodes[rig.list("k").Owners[0]]
+		r.send(context.Background(), n, proto.RESP2, "SET k v") // acquires the leadership
 		for _, line := range []string{"SET k v", "GET k"} {
 			var hanging sync.WaitGroup
 			r.setFate(func(string, string, uint8) fate { return fate{delay: 100 * time.Millisecond} })
@@ -127,7 +128,7 @@ func TestFrozenNodeDelaysOnlyItsRequests(t *testing.T) {
 				line, needed := "DPUT "+name+" v W 3", slices.Contains(owners, frozen)
 				switch everyNodeOwns := nodes == 3; i % 4 {
 				case 0:
-					line, needed = "SET "+name+" v", needed && !everyNodeOwns
+					line, needed = "SET "+name+" v", needed && (!everyNodeOwns || owners[0] == frozen)
 				case 1, 2: // forwarded by an owner, it needs no read at its leader
 					line, needed = "INCR "+name, needed && (!everyNodeOwns || owners[0] != "n3")
 				}
@@ -232,10 +233,11 @@ func TestForwardedQuorumDelaysOnlyItself(t *testing.T) {
 	bubble(t, 5, Options{}, func(rig *rig) {
 		r, ctx := rig.reader(), context.Background()
 		n, p := rig.outsider("{t}")
-		to, err := n.Route(key("{t}").Slot, command.Blind)
+		to, err := n.Route(key("{t}").Slot, command.RMW)
 		if err != nil {
 			t.Fatal(err)
 		}
+		r.send(ctx, n, proto.RESP2, "SET {t} v") // acquires the leadership
 		frozen := p.Owners[(slices.Index(p.Owners, to)+1)%len(p.Owners)]
 		r.setFate(func(from, to string, _ uint8) fate { return fate{loseRequest: from == frozen || to == frozen} })
 		together(func(i int) {

@@ -130,8 +130,8 @@ func TestSlowDisk(t *testing.T) {
 			}
 			return lines
 		}
-		for _, line := range scattered(16, "GET k%d") {
-			send(line) // the node finds its disk slow
+		for _, line := range append(scattered(16, "GET k%d"), scattered(48, "SET k%d v")...) {
+			send(line) // the node and the leaders find their disks slow
 		}
 		for _, format := range []string{"GET k%d", "SET k%d v"} {
 			if d := took(scattered(16, format)...); d < read || d > 6*read {

@@ -5,12 +5,12 @@
 // # Three paths
 //
 //   - Single key: [Pipeline.Run]. A command runs here as a quorum read or write, or is forwarded to
-//     an owner. GET and SET need no leader; a read-modify-write runs at its slot's leader.
+//     an owner. The slot's leader orders all commands but DPUT, DGET and DDEL.
 //   - Transaction: [Pipeline.Transact], which enters package txn. MULTI, multi-key commands,
 //     blocking pops and scripts take this path.
 //   - Keyspace: SCAN, DBSIZE and FLUSHDB cover many slots, through package keyspace.
 //
-// To follow a write such as DPUT, begin in pipeline.go. groupOf asks [route.Router.Route] for an owner
+// To follow a write such as DPUT, begin in pipeline.go. nodeOf asks [route.Router.Route] for an owner
 // of the key. If that is another node, package forward takes the command to its [Runner.Execute]. At the
 // owner, setWrite makes the command a [quorum.Write], and package quorum describes the remaining steps.
 //
@@ -34,6 +34,7 @@
 //	pipeline.go    one client's batch of commands, run in waves (waves.go, wave_order.go)
 //	units.go       keeping MSET, DEL and MGET on one slot atomic in such a batch
 //	snapshot.go    the same for reads such as SINTER
+//	moment.go      the same for reads across slots
 //	retry.go       running commands again that were refused before they started
 //	second_site.go pops and scripts that wait for a second site
 //	deferral.go    bounding the memory of a batch, also for external.go
@@ -49,5 +50,5 @@
 // The tests here run whole clusters of coordinators in virtual time (rig_test.go).
 //
 // The coordinator never mints a dot, changes a cell or decides who owns a slot: the replica and the
-// ring do. It never runs an operation again that may have started on some node.
+// ring do. It never runs an operation again that may have started on some node, except a SET under a fence.
 package coordinator

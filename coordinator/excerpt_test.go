@@ -87,7 +87,8 @@ func TestOutlineIsNeverMerged(t *testing.T) {
 			run(r.nodes["n1"], "SET k "+newest)
 			time.Sleep(time.Second)
 			r.setDown("n3", false)
-			if c := run(r.nodes[reader], "STRLEN k")[0]; c.Err != nil || c.Reply.Int() != int64(len(newest)) {
+			c := run(r.nodes[reader], "STRLEN k")[0]
+			if c.Reply, _ = c.Reply.Decoded(); c.Err != nil || c.Reply.Int() != int64(len(newest)) {
 				t.Fatalf("STRLEN at %s answers %d, %v", reader, c.Reply.Int(), c.Err)
 			}
 			time.Sleep(time.Second)

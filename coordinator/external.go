@@ -11,16 +11,22 @@ import (
 // Open runs reads whose replies are aggregates, and returns each reply as a chunked one.
 // Commands that run in bounded memory ([command.External]), such as SORT, read their keys in
 // this way. The caller has to close the replies, even if Open fails. No calls may be planned.
-// Keys of one slot are opened at one moment.
+// The keys are opened at one moment.
 func (p *Pipeline) Open(ctx context.Context, reads []command.Request) (replies []command.Chunked, err error) {
 	keys := make([][]byte, len(reads))
 	for i, r := range reads {
 		keys[i] = r.Args[1]
 	}
-	if !shareOneSlot(keys) {
+	if len(keys) < 2 {
 		return p.openReplies(ctx, reads)
 	}
-	err = p.readValidated(ctx, reads[0].DB, keys, func() (err error) {
+	read := p.ReadAtOneMoment
+	if shareOneSlot(keys) {
+		read = func(ctx context.Context, open func() error) error {
+			return p.readValidated(ctx, reads[0].DB, keys, open)
+		}
+	}
+	err = read(ctx, func() (err error) {
 		for _, outdated := range replies {
 			outdated.Close()
 		}

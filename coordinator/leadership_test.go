@@ -80,7 +80,7 @@ func TestFrozenRivalDelaysOneSlot(t *testing.T) {
 			}
 			return fate{loseRequest: to == "n3"}
 		})
-		do(r.nodes["n1"], "SET noticed 1")
+		do(r.nodes["n1"], "DPUT noticed 1")
 		began := time.Now()
 		for i := range keys {
 			if got := do(r.nodes["n1"], fmt.Sprint("INCR n", i)); got != ":1" {

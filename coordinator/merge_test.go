@@ -51,10 +51,10 @@ func TestMergedTransactionsWatch(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		const clients, keys = 30, 5
 		n := r.follower("hot")
-		absent := r.pipelines(false)(n, command.Watch+" absent")[0].Reply.Bytes()
+		absent, _ := r.pipelines(false)(n, command.Watch+" absent")[0].Reply.Decoded()
 		winners := map[int]int{}
 		for c, calls := range r.together(n, clients, func(c int) []string {
-			state := string(absent)
+			state := string(absent.Bytes())
 			if c%keys == 0 {
 				state = "stale"
 			}

@@ -1,145 +1,203 @@
 package coordinator
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
-// Commands on one key that a node has refused keep their order wherever they are rerouted, and
-// a transaction's commands stay together.
-func TestOrderAfterRefusal(t *testing.T) {
-	for _, inTxn := range []bool{false, true} {
-		for _, commands := range [][]string{
-			{"DEL k", "SET k v"}, {"SET k v", "APPEND k +", "GET k"}, {"INCR k", "SET k v", "APPEND k +"},
-		} {
-			bubble(t, 5, Options{}, func(r *rig) {
-				run := r.pipelines(inTxn)
-				out, p := r.outsider("k")
-				for _, n := range []*node{out, r.nodes[p.Owners[1]], r.nodes[p.Owners[2]]} {
-					run(n, "SET k old")
-					time.Sleep(time.Second)
-					// it prefers the last owner, so that a blind write goes elsewhere than a
-					// read-modify-write
-					r.prefer(n, p, slices.DeleteFunc([]string{p.Owners[0], p.Owners[2], p.Owners[1]}, func(o string) bool { return o == n.name }))
-					r.setFate(func(_, to string, kind uint8) fate {
-						switch {
-						case kind == peer.KindExec && to == p.Owners[0]:
-							return fate{refuse: peer.ErrOverloaded}
-						case kind == peer.KindExec && to == p.Owners[1]:
-							return fate{delay: 50 * time.Millisecond}
-						}
-						return fate{}
-					})
-					for _, c := range run(n, commands...) {
-						if c.Err != nil {
-							t.Fatal(n.name, c.Name, c.Err)
-						}
-					}
-					r.setFate(nil)
-					want := "$2\r\nv+\r\n"
-					if len(commands) == 2 {
-						want = "$1\r\nv\r\n"
-					}
-					if got := string(run(n, "GET k")[0].Reply.Append(nil, 2)); got != want {
-						t.Errorf("%q at %s, together: %v: %q", commands, n.name, inTxn, got)
-					}
-				}
-			})
+// ordered runs a test with the owners of the key k, once they lead their slots. do runs a command, and returns the words of its reply.
+func ordered(t *testing.T, test func(r *rig, do func(*node, string) string, leader, second, third *node)) {
+	t.Parallel()
+	bubble(t, 3, Options{}, func(r *rig) {
+		r.realReads = true
+		r.pipelines(false)
+		do := func(n *node, text string) string {
+			p := r.planRounds(n, 1, text)
+			p.RunBounded(context.Background())
+			return strings.Join(lastValues(t, p.Calls, len(p.Calls)), " ")
 		}
-	}
+		leader, second, third := r.ownersOf("k")
+		for _, n := range r.nodes {
+			do(n, "SET "+r.keyLedBy(n)+" 0")
+		}
+		do(leader, "SET k 0")
+		time.Sleep(time.Second)
+		test(r, do, leader, second, third)
+	})
 }
 
-// A read is hedged only if nothing in its pipeline writes to its key: at the second owner that
-// write might be missing, or visible too early.
-func TestReadBesideWrite(t *testing.T) {
-	for _, c := range []struct {
-		commands []string
-		get      int
-		want     string
-		fate     fate
-	}{
-		{[]string{"SET k new", "GET k"}, 1, "$3\r\nnew\r\n", fate{delay: route.DefaultTimeout / 4}},
-		{[]string{"GET k", "SET k new"}, 0, "$3\r\nold\r\n", fate{delay: defaultHedgeDelay * 6 / 10}},
-		{[]string{"GET k", "SET k new"}, 0, "", fate{cut: true}}, // it cannot be known any more
-	} {
-		bubble(t, 5, Options{}, func(r *rig) {
-			run := r.pipelines(false)
-			out, p := r.outsider("k")
-			run(out, "SET k old")
+// keyLedBy returns a key other than k whose first owner is n.
+func (r *rig) keyLedBy(n *node) (name string) {
+	for name = "x"; r.list(name).Owners[0] != n.name; {
+		name += "x"
+	}
+	return name
+}
+
+// delayFrom slows down the messages of some kinds from one node to others.
+func (r *rig) delayFrom(n *node, to []*node, kinds ...uint8) {
+	r.setFate(func(from, target string, kind uint8) (f fate) {
+		if from == n.name && slices.Contains(to, r.nodes[target]) && slices.Contains(kinds, kind) {
+			f.delay = 100 * time.Millisecond
+		}
+		return f
+	})
+}
+
+// The SET waits for longer than its first fence allows.
+func TestSetWaitsForTransaction(t *testing.T) {
+	ordered(t, func(r *rig, do func(*node, string) string, _, second, third *node) {
+		var setter sync.WaitGroup
+		w := r.watcher(second)
+		err := w.Transact(context.Background(), txn.Options{}, func(*txn.Txn) error {
+			w.ask("get", "k")
+			setter.Go(func() { do(third, "SET k text") })
 			time.Sleep(time.Second)
-			first, err := out.Route(key("k").Slot, command.Blind)
-			if err != nil || !slices.Contains(p.Owners, first) {
-				t.Fatal(first, err)
+			if got := do(third, "GET k"); got != "0" {
+				t.Errorf("GET sees %q while the transaction runs", got)
 			}
-			r.setFate(only(first, peer.KindExec, c.fate))
-			call := run(out, c.commands...)[c.get]
-			if got := string(call.Reply.Append(nil, 2)); call.Err == nil && got != c.want || call.Err != nil && c.want != "" {
-				t.Errorf("%q: GET answers %q, %v", c.commands, got, call.Err)
-			}
+			w.ask("incr", "k")
+			return nil
+		})
+		if setter.Wait(); err != nil || do(second, "GET k") != "text" {
+			t.Errorf("the transaction ends with %v, and k is %q", err, do(second, "GET k"))
+		}
+	})
+}
+
+func TestRepeatedSetNeverReturns(t *testing.T) {
+	for later, want := range map[string]string{"SET k later": "later", "DEL k": ""} {
+		t.Run(later, func(t *testing.T) {
+			ordered(t, func(r *rig, do func(*node, string) string, leader, second, _ *node) {
+				r.setFate(only(leader.name, peer.KindExec, fate{delay: 300 * time.Millisecond}))
+				suspect := func(name string) {
+					r.mu.Lock()
+					defer r.mu.Unlock()
+					r.suspected = name
+				}
+				time.AfterFunc(time.Millisecond, func() { suspect(leader.name) })
+				began := time.Now()
+				do(second, "SET k old")
+				if took := time.Since(began); took < 100*time.Millisecond || took > 200*time.Millisecond {
+					t.Errorf("SET is repeated after %v, want just after its fence", took)
+				}
+				do(second, later)
+				suspect("")
+				time.Sleep(time.Second)
+				if got := do(leader, "GET k"); got != want {
+					t.Errorf("k is %q, want %q", got, want)
+				}
+			})
 		})
 	}
 }
 
-// Commands that this node has refused itself keep their order too.
-func TestOrderAfterOwnRefusal(t *testing.T) {
-	bubble(t, 5, Options{}, func(r *rig) {
-		run := r.pipelines(false)
-		p := r.list("k")
-		n := r.nodes[p.Owners[0]]
-		run(n, "SET k old")
-		r.prefer(n, p, []string{p.Owners[2], p.Owners[1]})
-		r.setFate(only(p.Owners[1], peer.KindExec, fate{delay: 50 * time.Millisecond}))
-		r.setFull(n.name, true)
-		for _, c := range run(n, "DEL k", "SET k v") {
-			if c.Err != nil {
-				t.Fatal(c.Name, c.Err)
-			}
-		}
-		if got := string(run(n, "GET k")[0].Reply.Append(nil, 2)); got != "$1\r\nv\r\n" {
-			t.Errorf("%q", got)
-		}
-	})
-}
-
-// All replies to reads come at once if a command after them writes, however large they are.
-func TestLargeReadsBeforeWrite(t *testing.T) {
-	bubble(t, 5, Options{}, func(r *rig) {
-		run := r.pipelines(false)
-		out, _ := r.outsider("{k}")
-		value := strings.Repeat("x", forward.MaxReplyBytes*2/3)
-		for _, c := range run(out, "SET {k}a "+value, "SET {k}b "+value) {
-			if c.Err != nil {
-				t.Fatal(c.Err)
-			}
-		}
-		calls := run(out, "GET {k}a", "GET {k}b", "DEL {k}b")
-		for _, c := range calls[:2] {
-			if got := c.Reply.Append(nil, 2); len(got) < len(value) || c.Err != nil {
-				t.Errorf("%.20q, %v", got, c.Err)
+func TestReadIncludesLeader(t *testing.T) {
+	ordered(t, func(r *rig, do func(*node, string) string, leader, second, third *node) {
+		r.delayFrom(leader, []*node{second, third}, peer.KindApply)
+		var setter sync.WaitGroup
+		defer setter.Wait()
+		setter.Go(func() { do(leader, "SET k new") })
+		time.Sleep(time.Millisecond)
+		for _, n := range []*node{leader, second, third} {
+			if got := do(n, "GET k"); got != "new" {
+				t.Errorf("GET at %s sees %q", n.name, got)
 			}
 		}
 	})
 }
 
-// prefer feeds n latencies until it ranks the other owners of p in the given order.
-func (r *rig) prefer(n *node, p *ring.Preference, order []string) {
-	r.t.Helper()
-	for began := time.Now(); !slices.Equal(n.RankedOwners(n.View().Ring, p), order); time.Sleep(50 * time.Millisecond) {
-		if time.Since(began) > time.Minute {
-			r.t.Fatalf("%s does not come to prefer %v", n.name, order)
+func TestReadWaitsForCommit(t *testing.T) {
+	ordered(t, func(r *rig, do func(*node, string) string, leader, second, third *node) {
+		var reader sync.WaitGroup
+		defer reader.Wait()
+		w, other := r.watcher(second), r.keyLedBy(second)
+		if err := w.Transact(context.Background(), txn.Options{Slots: []uint16{key("k").Slot}}, func(*txn.Txn) error {
+			w.ask("set", other, "new")
+			w.ask("set", "k", "new")
+			r.delayFrom(second, []*node{leader, third}, peer.KindApply, peer.KindTxn)
+			reader.Go(func() {
+				time.Sleep(20 * time.Millisecond)
+				if got := do(second, "GET "+other) + " " + do(third, "GET k"); got != "new new" {
+					t.Errorf("two GETs see %q", got)
+				}
+			})
+			return nil
+		}); err != nil {
+			t.Error(err)
 		}
-		for i, owner := range order {
-			sent := time.Now().Add(-defaultHedgeDelay << (2 * i))
-			n.Observe(owner, peer.KindExec, sent, nil)
-			n.Observe(owner, peer.KindRead, sent, nil)
+	})
+}
+
+func TestReadAcrossSlotsHasOneMoment(t *testing.T) {
+	ordered(t, func(r *rig, do func(*node, string) string, leader, second, third *node) {
+		other := r.keyLedBy(second)
+		r.delayFrom(third, []*node{leader}, peer.KindRead)
+		began := time.Now()
+		if do(third, "MGET k "+other); time.Since(began) > 250*time.Millisecond {
+			t.Errorf("quiet keys take %v, which is more than one round", time.Since(began))
 		}
-	}
+		var writer sync.WaitGroup
+		defer writer.Wait()
+		writer.Go(func() { // for so long that the reader has to lock
+			for i := range 50 {
+				time.Sleep(20 * time.Millisecond)
+				r.transactions()(second, fmt.Sprint("SET k ", i+1), fmt.Sprint("SET ", other, " ", i+1))
+			}
+		})
+		if got := strings.Fields(do(third, "MGET k "+other)); got[0] != got[1] {
+			t.Errorf("MGET sees %q", got)
+		}
+	})
+}
+
+// A leader that is too busy hands a SET back. The next owner must not run it beside that leader's transaction.
+func TestHandedBackSetAcquiresLeadership(t *testing.T) {
+	ordered(t, func(r *rig, do func(*node, string) string, leader, second, third *node) {
+		r.setFate(only(leader.name, peer.KindExec, fate{code: peer.CodeOverloaded}))
+		var setter sync.WaitGroup
+		defer setter.Wait()
+		w := r.watcher(leader)
+		if err := w.Transact(context.Background(), txn.Options{}, func(*txn.Txn) error {
+			w.ask("get", "k")
+			before := second.holds("k").Digest()
+			setter.Go(func() { do(third, "SET k text") })
+			if time.Sleep(time.Second); second.holds("k").Digest() != before {
+				t.Error("the SET has passed the lock")
+			}
+			return nil
+		}); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestSetPassesLockOfFrozenNode(t *testing.T) {
+	ordered(t, func(r *rig, do func(*node, string) string, leader, second, third *node) {
+		w, frozen := r.watcher(third), errors.New("frozen")
+		_ = w.Transact(context.Background(), txn.Options{}, func(*txn.Txn) error {
+			w.ask("set", "k", "old")
+			r.mu.Lock()
+			r.suspected, r.hiccup = third.name, true
+			r.mu.Unlock()
+			for _, n := range []*node{second, leader} {
+				began := time.Now()
+				do(n, "SET k "+n.name)
+				if got := do(n, "GET k"); got != n.name || time.Since(began) > route.DefaultTimeout/2 {
+					t.Errorf("%s reads %q after %v", n.name, got, time.Since(began))
+				}
+			}
+			return frozen
+		})
+	})
 }

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -152,7 +153,7 @@ func TestPagedCopyBesideClients(t *testing.T) {
 	}
 }
 
-// Locks do not keep out a SET at another owner, nor the writes of another site. Whenever such a write comes, a
+// Locks do not keep out a SET that runs at another owner, as at W = 1, nor the writes of another site. Whenever such a write comes, a
 // RENAME in pages does not delete it unseen.
 func TestPagedCopyOfWhatChanges(t *testing.T) {
 	t.Parallel()
@@ -162,7 +163,11 @@ func TestPagedCopyOfWhatChanges(t *testing.T) {
 			r, do := rig.reader(), rig.client()
 			r.answers(r.owner, backlog("list", copyElements/3)...)
 			rig.setFate(func(string, string, uint8) fate { return fate{delay: 10 * time.Millisecond} })
-			time.AfterFunc(after, func() { do(rig.follower("{t}"), "SET {t}K new") })
+			time.AfterFunc(after, func() {
+				p := rig.planRounds(rig.follower("{t}"), 1, "SET {t}K new")
+				p.W = 1
+				p.Run(context.Background())
+			})
 			if got := do(r.owner, "RENAME {t}K to"); got != "+OK" {
 				t.Fatal(got)
 			}

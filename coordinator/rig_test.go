@@ -57,6 +57,7 @@ type rig struct {
 	// presence is why one node cannot call another.
 	presence  map[[2]string]peer.Presence
 	suspected string // is not up, but can still be called
+	hiccup    bool   // the suspected node may only be paused
 	fate      func(from, to string, kind uint8) fate
 	calls     map[uint8]int // by kind
 	busy      bool          // nodes that are late are busy: what they are asked may take its time

@@ -73,7 +73,8 @@ func (p *Pipeline) readValidated(ctx context.Context, db uint8, keys [][]byte, r
 }
 
 // readAtLeader sends the calls of read to the slot's leader, which alone is sure to have the last commit. They are no
-// part of a transaction, whose replies are limited in size and cannot be streamed.
+// part of a transaction, whose replies are limited in size and cannot be streamed. Nor do they wait for the leadership,
+// which their own lock may hold at the previous leader.
 func (p *Pipeline) readAtLeader(read func() error) error {
 	defer func(t *txn.Txn) { p.txn, p.readsAtLeader = t, false }(p.txn)
 	p.txn, p.readsAtLeader = nil, true

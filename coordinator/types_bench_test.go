@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version/hlc"
@@ -40,7 +41,9 @@ func (d direct) Call(to string, _ peer.Class, kind uint8, body []byte, _ time.Ti
 	case peer.KindTxn:
 		n.Participant.ServeTxn(d.from, body, false, a)
 	default:
-		if !n.replica.Serve(kind, body, stamp(), a) {
+		if kind == peer.KindRead && wire.IsOrderedRead(body) {
+			n.replica.ServeOrderedRead(body, n.leader, a)
+		} else if !n.replica.Serve(kind, body, stamp(), a) {
 			done(peer.Reply{Err: peer.ErrUnreachable})
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -178,7 +179,8 @@ func TestUnitOfReadsBesideAPartialRepair(t *testing.T) {
 }
 
 // Nor does it if a two-phase commit reaches the other owners first, and read repair carries one of its keys
-// ahead: to the leader, or to the replica that the leader asks. Before the commit, the MGET does not wait.
+// ahead: to the leader, or to the replica that the leader asks. Before the commit, the MGET waits only
+// until it has learned that the transaction is still running.
 func TestUnitOfReadsBesideTwoPhaseCommit(t *testing.T) {
 	t.Parallel()
 	for _, write := range []string{"set", "incrby"} {
@@ -200,7 +202,7 @@ func TestUnitOfReadsBesideTwoPhaseCommit(t *testing.T) {
 				err := w.Transact(context.Background(), txn.Options{}, func(*txn.Txn) error {
 					w.ask(write, "{t}a", "7")
 					w.ask(write, "{t}b", "7")
-					wantMGet("0 0", 5*time.Millisecond)
+					wantMGet("0 0", route.PollInterval+5*time.Millisecond)
 					r.setFate(func(from, to string, kind uint8) fate {
 						if from == second.name && kind != peer.KindCommitRecord {
 							return fate{delay: 100 * time.Millisecond}

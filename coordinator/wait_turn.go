@@ -3,6 +3,8 @@ package coordinator
 import (
 	"cmp"
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -89,12 +91,26 @@ func (w *Waiter) popFirst(ctx context.Context, p *Pipeline, keys []int, probe bo
 	}
 	before := w.held
 	w.held = nil
-	for at, i := range keys {
-		reply, err = w.attempt(ctx, p, i)
-		if err == command.ErrWrongType && w.queued && !w.wait.Moves() { // a key of another type ends no wait
-			reply, err = command.Reply{}, nil
+	passed := passedKeys{}
+	for len(keys) > 0 {
+		i := keys[0]
+		reply, err = w.attempt(ctx, p, i, passed)
+		if filled, ok := errors.AsType[*filledError](err); ok {
+			if w.queued { // the leader has taken it for served
+				w.queues.Join(&w.client, []int{i}, false)
+			}
+			keys, passed[filled.place] = slices.Concat([]int{filled.place}, keys), filled.state
+			continue
 		}
-		if reply.Held() == waitq.HeldIfLeft && !w.queued && at == len(keys)-1 { // it has nothing else to wait for
+		keys = keys[1:]
+		if err == command.ErrWrongType && w.queued && !w.wait.Moves() { // a key of another type ends no wait
+			reply, err, passed[i] = command.Reply{}, nil, anyState
+		}
+		if reply.Held() == waitq.HeldIfLeft && !w.queued && len(keys) == 0 { // it has nothing else to wait for
+			if w.wait.Timeout > 0 {
+				w.behind = []int{i}
+				w.wakeAfter(i, w.wait.Timeout)
+			}
 			return command.Reply{}, nil
 		}
 		if reply.Held() != waitq.NotHeld {
@@ -108,27 +124,69 @@ func (w *Waiter) popFirst(ctx context.Context, p *Pipeline, keys []int, probe bo
 	return reply, err
 }
 
+// passedKeys has the states, by place, in which keys exist and yet have nothing for the client.
+type passedKeys map[int]waitq.Fingerprint
+
+// anyState stands for all states of a key of another type.
+const anyState = ^waitq.Fingerprint(0)
+
+// filledError says that nothing was popped, because an earlier key has to be tried first.
+type filledError struct {
+	place int
+	state waitq.Fingerprint
+}
+
+func (*filledError) Error() string { return "an earlier key has been filled" }
+
+// check is the guard of a pop, which is the last of calls. The others probe the keys before its own (invariant: linearizability).
+func (passed passedKeys) check(calls []command.Call) error {
+	pop := &calls[len(calls)-1]
+	if reply, _ := decoded(pop.Reply, pop.Err); len(reply.List()) == 0 {
+		return nil
+	}
+	for i := range len(calls) - 1 {
+		reply, err := decoded(calls[i].Reply, calls[i].Err)
+		if err != nil {
+			return err
+		}
+		if state := waitq.Fingerprint(reply.Int()); state != waitq.Absent && state != passed[i] && passed[i] != anyState {
+			return &filledError{i, state}
+		}
+	}
+	return nil
+}
+
 // attempt runs the command on one key.
-func (w *Waiter) attempt(ctx context.Context, p *Pipeline, i int) (command.Reply, error) {
+func (w *Waiter) attempt(ctx context.Context, p *Pipeline, i int, passed passedKeys) (command.Reply, error) {
 	a := w.wait.Attempt(i, w.turn)
 	if w.wait.Moves() { // the element is safe in the destination list, even if its reply is lost
 		return decoded(p.MultiKey(ctx, w.cmd, a.Request))
 	}
-	reply, err := w.popOne(ctx, p, a.Request)
-	if budget.IsRefusal(err) { // one phase takes less memory
+	reply, err := w.popOne(ctx, p, a.Request, i, passed)
+	if budget.IsRefusal(err) || err == txn.ErrTooLarge { // one phase takes less memory
 		reply, err = p.MultiKey(ctx, w.cmd, a.Request)
 	}
 	return decoded(reply, err)
 }
 
-// popOne runs an attempt on one key. If that were simply forwarded, the leader could die as the only node that knows
+// popOne runs an attempt on the i-th key. If that were simply forwarded, the leader could die as the only node that knows
 // what it has removed.
-func (w *Waiter) popOne(ctx context.Context, p *Pipeline, req command.Request) (reply command.Reply, err error) {
+func (w *Waiter) popOne(ctx context.Context, p *Pipeline, req command.Request, i int, passed passedKeys) (reply command.Reply, err error) {
 	defer p.Reset()
-	if _, err := p.Add(w.cmd, req, p.Env.Now().UnixMilli()); err != nil {
+	now := p.Env.Now().UnixMilli()
+	for earlier := range i {
+		probe := w.wait.ProbeKey(earlier)
+		if _, err := p.Add(p.Env.Commands.Find(probe.Args), probe, now); err != nil {
+			return reply, err
+		}
+	}
+	if _, err := p.Add(w.cmd, req, now); err != nil {
 		return reply, err
 	}
 	o := txn.Options{HideFailover: true, Ticket: w.turn.Ticket}
+	if i > 0 {
+		o.Guard = func() error { return passed.check(p.Calls) }
+	}
 	if err := p.Transact(ctx, o, func(t *txn.Txn) error { return t.Finish(p.Calls) }); err != nil {
 		return reply, err
 	}

@@ -43,6 +43,7 @@ type Waiter struct {
 	served bool // it has popped an element
 
 	held   *heldAttempt        // nil: its last attempt was not held back
+	behind []int               // the place whose elements were all for earlier clients when it arrived
 	timers map[int]*time.Timer // by place: see wakeAfter
 
 	refusal atomic.Pointer[error] // why it may wait no longer
@@ -119,15 +120,16 @@ func (w *Waiter) Suspend(ctx context.Context) {
 }
 
 // Held reports whether a key has elements that the client may get once earlier clients have had
-// their turn. Its wait should not time out then: later clients may have skipped its element.
-func (w *Waiter) Held() bool { return w.held != nil }
+// their turn. Its wait should not time out then: later clients may have skipped its element, and
+// a timeout says that the keys were empty.
+func (w *Waiter) Held() bool { return w.held != nil || w.behind != nil }
 
 // takeWoken returns and clears the places to try, in the order of the command's keys.
 func (w *Waiter) takeWoken() []int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	called := w.woken
-	if w.woken = nil; w.held != nil {
+	called := append(w.woken, w.behind...)
+	if w.woken, w.behind = nil, nil; w.held != nil {
 		called = append(called, w.held.called...)
 	}
 	slices.Sort(called)

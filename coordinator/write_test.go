@@ -357,40 +357,22 @@ func TestWriteStragglers(t *testing.T) {
 	})
 }
 
-// A forwarded write reaches its origin's replica before the client goes on: here the origin's
-// SET replaces a counter whose INCR it has forwarded. If that copy is late, the client does not
-// wait for long.
-func TestOriginHasItsWrites(t *testing.T) {
-	for _, tc := range []struct {
-		delay  time.Duration
-		within time.Duration
-		last   string // what an INCR after the SET answers
-	}{{20 * time.Millisecond, 60 * time.Millisecond, "6"}, {time.Second, originWait + 20*time.Millisecond, "7"}} {
-		bubble(t, 3, Options{Timeout: time.Second}, func(r *rig) {
-			p := r.list("k")
-			first, other := r.nodes[p.Owners[0]], r.nodes[p.Owners[2]]
-			r.setFate(func(_, to string, kind uint8) (f fate) {
-				if to == other.name && kind == peer.KindApply {
-					f.delay = tc.delay
-				}
-				return f
-			})
-			began := time.Now()
-			if v, err := other.incr("k"); v != "1" || err != nil {
-				t.Fatal(v, err)
-			}
-			if took := time.Since(began); took > tc.within {
-				t.Errorf("INCR took %v, want at most %v", took, tc.within)
-			}
-			if v, err := other.set("k", "5"); v != "OK" || err != nil {
-				t.Fatal(v, err)
-			}
-			time.Sleep(3 * time.Second)
-			if v, err := first.incr("k"); v != tc.last || err != nil {
-				t.Errorf("INCR answers %s, %v, want %s", v, err, tc.last)
-			}
-		})
-	}
+// A SET replaces the INCR before it, although that has not reached the client's node, and neither waits for that copy.
+func TestSetNeedsNoCopyAtItsOrigin(t *testing.T) {
+	bubble(t, 3, Options{Timeout: time.Second}, func(r *rig) {
+		run := r.pipelines(false)
+		leader, _, other := r.ownersOf("k")
+		r.setFate(only(other.name, peer.KindApply, fate{delay: time.Second}))
+		began := time.Now()
+		run(other, "INCR k")
+		if run(other, "SET k 5"); time.Since(began) > 20*time.Millisecond {
+			t.Errorf("INCR and SET took %v", time.Since(began))
+		}
+		time.Sleep(3 * time.Second)
+		if c := run(leader, "INCR k")[0]; c.Reply.Int() != 6 || c.Err != nil {
+			t.Errorf("INCR answers %d, %v, want 6", c.Reply.Int(), c.Err)
+		}
+	})
 }
 
 // A SET through a node that has not received the last increments replaces them all the

@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/topology"
@@ -28,6 +29,8 @@ type nothing struct {
 }
 
 func (n *nothing) Coalescer() coordinator.BatchRunner { return n }
+
+func (n *nothing) IsOrdered(uint16, command.Class, route.Quorum) bool { return false }
 
 func (n *nothing) Route(uint16, command.Class) (string, error) { return "", nil }
 

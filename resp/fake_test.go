@@ -130,6 +130,8 @@ func (c *fakeCluster) sleep(d time.Duration) {
 
 func (n *fakeNode) Coalescer() coordinator.BatchRunner { return n }
 
+func (n *fakeNode) IsOrdered(uint16, command.Class, route.Quorum) bool { return false }
+
 func (n *fakeNode) Route(slot uint16, class command.Class) (string, error) {
 	owner := n.nodes[int(slot)%len(n.nodes)].name
 	if n.owner != nil {

@@ -167,7 +167,24 @@ func (b *batch) runInPieces(r *dispatch.Command, args [][]byte) any {
 			return err
 		}
 	}
-	b.mayStream = true
+	if b.mayStream = true; r.OnKeys.Class != command.Reading {
+		b.answerPieces(r, args)
+		return dispatch.NoReply{}
+	}
+	start := b.offset()
+	_ = b.Pipeline().ReadAtOneMoment(b.Context, func() error {
+		b.buf = b.buf[:start-b.sent]
+		if b.answerPieces(r, args); start < b.sent {
+			return coordinator.ErrPartlySent
+		}
+		return nil
+	})
+	return dispatch.NoReply{}
+}
+
+// answerPieces runs the pieces of a command, and appends its reply.
+func (b *batch) answerPieces(r *dispatch.Command, args [][]byte) {
+	keys := args[r.FirstKey:]
 	m := b.beginMerge(r, len(keys)/r.KeyStep)
 	piece := make([][]byte, 0, r.FirstKey+coordinator.MaxCalls*r.KeyStep)
 	for len(keys) > 0 && !(m.failed && r.OnKeys.Merge == command.MergeList) { // a write goes on after an error
@@ -181,7 +198,6 @@ func (b *batch) runInPieces(r *dispatch.Command, args [][]byte) any {
 		b.Reset()
 	}
 	m.end()
-	return dispatch.NoReply{}
 }
 
 // replyOf returns a command's reply as a value, from its calls in a transaction.

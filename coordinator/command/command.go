@@ -15,9 +15,9 @@ import (
 type Class uint8
 
 const (
-	// Reading changes nothing: any owner may run it, any number of times.
+	// Reading changes nothing, and may run any number of times.
 	Reading Class = iota
-	// Blind writes without reading: any owner may run it, once.
+	// Blind writes without reading, so it needs no leader while nodes fail.
 	Blind
 	// RMW is a read-modify-write: the first reachable owner runs it, once, so that without
 	// failures one node orders all changes of a key.
@@ -47,7 +47,7 @@ type Command struct {
 	// RENAME does. If it fails, it must not have written anything.
 	MultiHandler func(s *MultiKey, c *Call) (Reply, error)
 	// Compose runs a multi-key command across slots, as single-key commands. Without it, MultiHandler runs on copies
-	// of the keys. With ComposesOneWrite, these commands need no transaction.
+	// of the keys. With ComposesOneWrite, it begins outside of a transaction.
 	Compose          func(x *Composer) (Reply, error)
 	ComposesOneWrite bool
 	// StepHandler runs a part of a range removal that is too large for one write. It is optional.
@@ -114,6 +114,8 @@ type Command struct {
 	Decompresses bool
 	// ExpiryFirst marks a blind write that has an expiry between its key and its value.
 	ExpiryFirst bool
+	// Leaderless marks a read or a blind write that any owner coordinates without the slot's leader, as in Dynamo.
+	Leaderless bool
 	// ReadsStrictly marks a read-modify-write that reads its key from a strict quorum: from a
 	// majority of the owners, whatever R is, and never from fallbacks.
 	ReadsStrictly bool

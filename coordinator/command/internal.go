@@ -87,7 +87,7 @@ var internalCommands = []Command{
 	},
 	{
 		Spec: spec.Spec{Name: Wipe, Arity: 3}, Internal: true,
-		Class: Blind, Parse: parseContextArg, Handler: wipe, publishesNothing: true,
+		Class: Blind, Leaderless: true, Parse: parseContextArg, Handler: wipe, publishesNothing: true,
 	},
 	{
 		Spec: spec.Spec{Name: RemoveExpired, Arity: 3}, Internal: true,
@@ -120,7 +120,7 @@ var internalCommands = []Command{
 	},
 	{
 		Spec: spec.Spec{Name: StoreCell, Arity: 3}, Internal: true,
-		Class: Blind, StoresCommitted: true, Handler: storeCell, publishesNothing: true,
+		Class: Blind, Leaderless: true, StoresCommitted: true, Handler: storeCell, publishesNothing: true,
 	},
 	{
 		Spec: spec.Spec{Name: Restamp, Arity: 4}, Internal: true,

@@ -262,8 +262,8 @@ func (e *Evictor) warmKeys(keys []victim) {
 // repair before it answers. It asks a majority, as R may be 1.
 func (e *Evictor) repairKeys(ctx context.Context, keys []victim) error {
 	p := e.opts.Pipeline
-	p.R = e.opts.Ring().Lookup(0).Width/2 + 1
-	defer func() { p.R = 0 }()
+	p.R, p.Leaderless = e.opts.Ring().Lookup(0).Width/2+1, true
+	defer func() { p.R, p.Leaderless = 0, false }()
 	return e.runOnEach(ctx, keys, func(v *victim) command.Request {
 		return command.Request{DB: v.key.DB, Args: [][]byte{[]byte(command.Watch), v.key.Key}}
 	})

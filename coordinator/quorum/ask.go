@@ -47,6 +47,7 @@ func (d *readDriver) sendRequests(g int, now time.Time) bool {
 // sendLeg sends the request in d.buf.
 func (d *readDriver) sendLeg(l *readLeg, now time.Time) {
 	l.Sent = now
+	wire.SetOrdered(d.buf, l.Node == d.groups[l.group].leader)
 	d.Hold()
 	d.call(l, d.buf, d.AtLeast(d.q.router.Timeout()/4, now), l.Done)
 }
@@ -178,11 +179,17 @@ func (d *readDriver) collectAnswers(ctx context.Context) {
 // parseAnswer decodes a leg's answer. It leaves in l.asked the items that have to be asked for
 // again.
 func (d *readDriver) parseAnswer(ctx context.Context, g *readGroup, l *readLeg) (err error) {
-	d.answers, err = wire.DecodeAnswers(d.answers[:0], l.Body, len(l.asked))
-	if err == nil {
-		err = d.resolveWithheld(ctx, g, l)
+	decode := wire.DecodeAnswers
+	if l.Node == g.leader {
+		decode = wire.DecodeOrderedAnswers
 	}
-	if err != nil {
+	if d.answers, err = decode(d.answers[:0], l.Body, len(l.asked)); err != nil {
+		return err
+	}
+	for i := 0; l.Node == g.leader && i < len(l.asked); i++ {
+		d.items[g.items[l.asked[i]]].leadersAge = d.answers[i].Age
+	}
+	if err = d.resolveWithheld(ctx, g, l); err != nil {
 		return err
 	}
 	later := l.asked[:0]

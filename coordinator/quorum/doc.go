@@ -15,7 +15,8 @@
 //
 // The other ways to write are made of the same steps:
 //
-//	leader.go     [Leader.Update]: a read-modify-write is a put at its slot's leader, after a quorum read
+//	leader.go     [Leader.Update]: a read-modify-write is a put at its slot's leader, after a quorum read;
+//	              [Leader.Overwrite]: so is a SET, without that read
 //	onephase.go   [Leader.Commit]: a transaction of one slot; confirm.go keeps it whole until a second node has it
 //	prepare.go    [Leader.Prepare]: the first phase of two-phase commit, which replicates nothing
 //	twophase.go   [Quorums.Replicate]: its second phase, which is steps 3 and 4
@@ -31,6 +32,7 @@
 //	read_node.go        reading one node, without a quorum
 //	large.go            reads of cells that are too large to be sent
 //	reroute.go          reading again when a read meets a change of owners
+//	ordered_read.go     [Leader.Read]: a read whose quorum includes the slot's leader
 //	unit.go             reading several keys of a slot at one moment
 //	repair.go           read repair; monotonic.go completes it for WATCH
 //

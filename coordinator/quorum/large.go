@@ -74,16 +74,20 @@ func (d *readDriver) compareHeads(ctx context.Context, g *readGroup, l *readLeg,
 	return wire.Answer{Status: wire.Found, Cell: cell}, err
 }
 
-// passUnitsOn passes on all reads of a unit if one of them is, so that they are still read at one moment.
-func (d *readDriver) passUnitsOn() {
-	behind := map[uint16]error{}
+// passSlotsOn passes on all reads of a slot if one of them is. So they keep their order, and a unit is still read at one moment.
+func (d *readDriver) passSlotsOn() {
+	var behind map[uint16]error
 	for n := range d.items {
-		if _, ok := d.items[n].err.(*route.BehindError); ok && d.items[n].inUnit {
-			behind[d.items[n].key.Slot] = d.items[n].err
+		it := &d.items[n]
+		if _, ok := it.err.(*route.BehindError); ok && (it.inUnit || it.ordered) {
+			if behind == nil {
+				behind = map[uint16]error{}
+			}
+			behind[it.key.Slot] = it.err
 		}
 	}
-	for n := 0; len(behind) > 0 && n < len(d.items); n++ {
-		if it := &d.items[n]; it.inUnit && it.err != ErrDeferred && behind[it.key.Slot] != nil {
+	for n := 0; behind != nil && n < len(d.items); n++ {
+		if it := &d.items[n]; (it.inUnit || it.ordered) && it.err != ErrDeferred && behind[it.key.Slot] != nil {
 			it.err = behind[it.key.Slot]
 		}
 	}

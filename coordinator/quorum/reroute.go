@@ -15,7 +15,7 @@ import (
 // awaitsReroute reports whether a group has missed its quorum because of such refusals, and is to be
 // read again. Only the last try is sloppy.
 func (d *readDriver) awaitsReroute(g *readGroup, now time.Time) bool {
-	return g.notOwner && g.tally.outcome() == quorumMissed && now.Before(d.rerouteBy)
+	return g.notOwner && !g.lacksLeader() && g.tally.outcome() == quorumMissed && now.Before(d.rerouteBy)
 }
 
 // reroute replaces the groups that await a reroute by new ones, under the current ring, and reports
@@ -41,6 +41,10 @@ func (d *readDriver) reroute(ctx context.Context) bool {
 		p := v.Ring.Lookup(it.key.Slot)
 		if d.beforeWrite && !slices.Contains(p.Owners, d.q.router.Self()) && !it.standIn {
 			it.err = route.ErrNotOwner // the write has to run elsewhere
+			continue
+		}
+		if it.leader != "" {
+			it.err = d.passOn(it.leader)
 			continue
 		}
 		d.addToGroup(&v, p, n)

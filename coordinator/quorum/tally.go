@@ -113,7 +113,7 @@ func (t *tally) reportedVotes() int {
 // shortfall returns how many more voters have to be asked to meet the quorum if all that were
 // asked succeed.
 func (t *tally) shortfall() int {
-	return max(0, t.need-t.votes((t.asked|t.succeeded)&^t.failed))
+	return max(bits.OnesCount64(t.required&^t.asked&^t.succeeded), t.need-t.votes((t.asked|t.succeeded)&^t.failed))
 }
 
 // waiting returns the nodes that were asked and have not answered.

@@ -51,6 +51,8 @@ func Fault(err error, name func(vclock.Actor) string) (text string, known bool) 
 		return "ERR " + err.Error(), true
 	case errors.Is(err, storage.ErrDiskFull), errors.Is(err, storage.ErrBatchTooLarge):
 		return "ERR nothing was stored: " + err.Error(), true
+	case errors.As(err, new(*BehindError)):
+		return "NOQUORUM " + err.Error(), true
 	case errors.Is(err, peer.ErrTooLarge):
 		return "ERR " + peer.ErrTooLarge.Error(), true
 	case storage.IsDamagedRow(err):

@@ -125,10 +125,11 @@ func (e *UncertainError) Error() string {
 }
 
 // BehindError says that this node cannot run commands on a key, because it has missed too many writes to a large
-// collection, or has no room for those that it has missed. Node is an owner that has them.
+// collection, has no room for those that it has missed, or needs the slot's leader. Node is an owner that can run
+// them. If it is empty, this node tries again.
 type BehindError struct {
 	Node     string
-	DiskFull error // nil: the writes are too many
+	DiskFull error // nil: it has room
 }
 
 func (e *BehindError) Unwrap() error { return e.DiskFull }
@@ -137,7 +138,7 @@ func (e *BehindError) Error() string {
 	if e.DiskFull != nil {
 		return e.DiskFull.Error()
 	}
-	return "this node has missed too much of the key, but " + e.Node + " can run the command: nothing was started here"
+	return "this node is not up to date on the key, but " + cmp.Or(e.Node, "another owner") + " can run the command: nothing was started here"
 }
 
 // ErrSlowDisk is the reason for degrading a node whose disk has held up a write.

@@ -27,6 +27,7 @@
 //	lock.go           grants slot locks (package locktable), and expires their leases
 //	prepare.go        prepares, commits and aborts; replies.go bounds the replies
 //	leadership.go     slot leadership: one node at a time runs a slot's read-modify-writes
+//	order.go          the same for SET and reads, which wait for no failing node
 //	takeover.go       failover: what a node waits for before it leads in place of a crashed one
 //	commit_record.go  stores commit records at W nodes
 //	recover.go        recovers in-doubt transactions

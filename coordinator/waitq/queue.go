@@ -81,7 +81,7 @@ const MaxReserved = 32
 
 // wakeConsumers wakes the clients that pop, longest waiting first, until all elements are
 // reserved. A client that has found nothing is not woken again before something changes. One that
-// was held back is woken when no earlier client holds it back, even if nothing is left for it.
+// was held back is woken when no earlier client holds it back, or when nothing is left.
 func (q *queue) wakeConsumers(wake func(*waiter)) {
 	left, undecided := q.state.Len, false
 	for i := range q.waiting {
@@ -89,10 +89,11 @@ func (q *queue) wakeConsumers(wake func(*waiter)) {
 		if w.served || w.Kind == version.Stream {
 			continue
 		}
-		hasShare := w.Kind == q.state.Kind && left > 0
+		empty := w.Kind != q.state.Kind || q.state.Len == 0
+		hasShare := !empty && left > 0
 		due := hasShare && q.reserved < MaxReserved && w.tried <= q.changes
 		if w.held {
-			due = !undecided && (!hasShare || q.reserved < MaxReserved)
+			due = empty || !undecided && hasShare && q.reserved < MaxReserved
 		}
 		if due && !w.woken {
 			w.tried, w.held = q.changes+1, false

@@ -103,7 +103,7 @@ func (l *LeaderSide) Take(k Key, t Turn, want Want, n int) Share {
 }
 
 func (q *queue) share(t Turn, want Want, n int) Share {
-	skip, undecided := 0, false
+	skip, undecided, empty := 0, false, n == 0
 	for i := range q.waiting {
 		w := &q.waiting[i]
 		if n <= 0 || w.Compare(t.Ticket) >= 0 {
@@ -120,7 +120,7 @@ func (q *queue) share(t Turn, want Want, n int) Share {
 	switch ordered := t.Order != Skipping; {
 	case ordered && n > 0 && (undecided || skip > MaxReserved):
 		return Share{Held: HeldForTurn}
-	case ordered && undecided:
+	case ordered && n <= 0 && !empty: // it may not pass over a key that still has elements
 		return Share{Held: HeldIfLeft}
 	case n <= 0 || skip > MaxReserved:
 		return Share{}

@@ -82,11 +82,6 @@ func (c *Cell) IncrementCount(a vclock.Actor) uint64 {
 	return n
 }
 
-// HasFirstIncrement reports whether the cell has the first increment of an actor.
-func (c *Cell) HasFirstIncrement() bool {
-	return slices.ContainsFunc(c.Contributions, func(t Contribution) bool { return t.Count == t.From+1 })
-}
-
 // Outlives reports whether c has increments that the version in write has not seen, and that would
 // come back when that version expires.
 func (c *Cell) Outlives(write *Cell) bool {

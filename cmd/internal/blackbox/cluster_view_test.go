@@ -326,11 +326,12 @@ func TestRedisClusterTools(t *testing.T) {
 			t.Errorf("redis-cli --cluster check 127.0.0.1:%s:\n%s", p, out)
 		}
 	}
+	before := c.forwarded() // redis-cli has no table of slots, and so may have asked an owner that is not the leader
 	out := mustRun(t, "Cluster has 5 master nodes", bench, "--cluster", "-p", port, "-t", "set,get,incr", "-n", "3000", "-P", "4", "-q")
 	if strings.Contains(out, "MOVED") || strings.Contains(out, "rror") {
 		t.Errorf("redis-benchmark --cluster:\n%s", out)
 	}
-	if n := c.forwarded(); n != 0 {
+	if n := c.forwarded() - before; n != 0 {
 		t.Errorf("%d commands were forwarded", n)
 	}
 

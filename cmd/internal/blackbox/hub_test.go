@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
@@ -19,31 +18,14 @@ var commandSequences = [][][2]string{
 	{{"HSET % a 1 b 2", "2"}, {"HDEL % a", "1"}, {"HKEYS %", "[b]"}},
 }
 
-// TestDeletedBetweenTwoHalves: the owner that runs a client's DELs cannot reach the owners that
-// run its SETs, but the client's own node, the hub, reaches all of them. A key deleted through
+// TestDeletedBetweenTwoHalves: the leader that runs a client's commands cannot reach the other
+// owners, but the client's own node, the hub, reaches all of them. A key deleted through
 // the hub is gone at once, and stays deleted after the network partition heals.
 func TestDeletedBetweenTwoHalves(t *testing.T) {
 	t.Parallel()
 	c := startLab(t, 5)
 	by := c.preference("{k}") // three owners, and two others
 	first, hub := by[0], by[3]
-	// The first owner runs all DELs. It is slow for a while, so that the hub prefers another for SETs. That one
-	// has to be twice as fast, which takes a longer delay on a busy machine.
-	tries := 0
-	eventually(t, "another owner runs SETs", func() error {
-		tries++
-		delay := time.Duration(min(20+tries, 60)) * time.Millisecond
-		c.lab.Between([]*netlab.Host{hub.on}, []*netlab.Host{first.on}, netlab.Condition{Delay: delay})
-		key := fmt.Sprint("{k}:try", tries)
-		hub.do("SET", key, 1)
-		hub.do("SET", fmt.Sprint("any", tries), 1) // lets the hub measure the owners' latencies
-		if _, now := hub.dget(key); strings.Contains(fmt.Sprint(now), first.name) {
-			return fmt.Errorf("%s has run it: %v", first.name, now)
-		}
-		return nil
-	})
-	c.lab.Heal()
-
 	c.lab.Between([]*netlab.Host{first.on, by[4].on}, []*netlab.Host{by[1].on, by[2].on}, netlab.Condition{Cut: true})
 	l := newLoad(t, c, loadLongest, nil) // only records stalls of the machine
 	last := map[string][2]string{}       // by key: the command that only reads, and its answer

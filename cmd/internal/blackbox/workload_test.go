@@ -157,7 +157,7 @@ func TestLatencyAndLag(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	n1 := c.n(1)
-	n1.do("SET", "k", "v")
+	n1.do("DPUT", "k", "v") // which n1 coordinates itself
 	n1.do("GET", "k")
 	n1.do("EVAL", "return 1", 0)
 	n1.do("DBSIZE")

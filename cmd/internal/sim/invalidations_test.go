@@ -252,6 +252,7 @@ func TestOldValueReadAgain(t *testing.T) {
 					writer, k := newTracker(t, c, "n1", "SET k old"), newTracker(t, c, "n3", "CLIENT TRACKING ON")
 					listener := newTracker(t, c, "n2", "CLIENT TRACKING ON BCAST")
 					k.do("GET k")
+					writer.do("DQUORUM W 1") // so that n1 runs the SET, whichever node leads the slot
 					if err := c.Fault(fault); err != nil {
 						t.Fatal(err)
 					}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/cryptotest"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/linearize"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
@@ -42,8 +44,11 @@ func TestLinearizability(t *testing.T) {
 			}
 			t.Run(fmt.Sprintf("seed=%d/%s", seed, condition.name), func(t *testing.T) {
 				r := &orderRun{rng: rand.New(rand.NewPCG(seed, 8)), strict: seed%5 == 0, histories: map[string][]*linearize.History{}}
+				r.skew = []time.Duration{0, 20 * time.Millisecond, 1500 * time.Millisecond}[seed%3]
 				for _, mix := range linearize.Mixes() {
-					if mix.Strict && !r.strict {
+					// A script, and a slot's next leader, judge an expiry by another clock (docs/guide/consistency.md).
+					twoClocks := mix.Name == "expiring-script" || strings.HasPrefix(mix.Name, "expiring") && condition.name != "calm"
+					if mix.Strict && !r.strict || twoClocks && r.skew > 0 {
 						continue
 					}
 					t.Run(mix.Name, func(t *testing.T) {
@@ -91,6 +96,7 @@ const (
 func (r *orderRun) start(t *testing.T, seed uint64) {
 	o := Options{Seed: seed, SyncLow: 100 * time.Microsecond, SyncHigh: 5 * time.Millisecond, Knobs: drawKnobs(seed)}
 	o.Knobs.ValueRowBytes, o.Knobs.SplitBytes = min(o.Knobs.ValueRowBytes, 256), min(o.Knobs.SplitBytes, 512) // large mixes always pass these
+	o.Knobs.ReadBudget, o.Knobs.AnswerBytes = knobs.Default().ReadBudget, knobs.Default().AnswerBytes         // an MGET beyond these is streamed, and has no one moment
 	o.Configure = func(_ string, cfg *config.Config) {
 		cfg.Partitions = 16 // so that each step of a join or leave meets some race
 		if r.strict {
@@ -99,7 +105,6 @@ func (r *orderRun) start(t *testing.T, seed uint64) {
 	}
 	r.t, r.Cluster, r.jitter = t, NewCluster(o), 20*time.Millisecond
 	r.clients = r.Net.Host("clients", "127.0.1.1")
-	r.skew = []time.Duration{0, 20 * time.Millisecond, 1500 * time.Millisecond}[seed%3]
 	for i := range 5 - 2*(seed%2) {
 		r.addNode(fmt.Sprint("n", i+1))
 	}
@@ -113,6 +118,11 @@ func (r *orderRun) addNode(name string) {
 
 func (r *orderRun) close() {
 	r.t.Logf("%d histories on %v, clocks up to %v apart, knobs %v", r.begun, r.Names(), r.skew, changedKnobs(r.opts.Knobs))
+	for line := range strings.Lines(r.Log.Tail(maxLogLines)) {
+		if strings.Contains(line, "this node is ejected") {
+			r.t.Log(line)
+		}
+	}
 	succeed(r.t, r.Close())
 }
 

@@ -92,7 +92,7 @@ func TestSecondFaultTearsATransaction(t *testing.T) {
 		}
 		const delay = 50 * time.Millisecond // so that round trips decide the race, and not the scheduler
 		c.mustFault(t, "crash n1", fmt.Sprint("slow n1 n2 ", delay, " ", delay), "heal n1 n2", "start n1")
-		for began := time.Now(); FormatReply(ask("n1", "GET", tag+"a")) != "x"; time.Sleep(time.Millisecond) {
+		for began := time.Now(); !strings.HasSuffix(FormatReply(ask("n1", "DGET", tag+"a")), "[x]]"); time.Sleep(time.Millisecond) {
 			if time.Since(began) > time.Minute {
 				t.Fatal("the leader does not show its write")
 			}

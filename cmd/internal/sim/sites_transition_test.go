@@ -14,10 +14,11 @@ import (
 func TestSitesMoveAwaitsARunningWrite(t *testing.T) {
 	inTwoSites(t, func(c *config.Config) { c.Timeout = time.Minute }, func(s *siteRun) {
 		s.setHome("eu")
+		s.want("eu1", "SET a 0", "OK")
 		s.want("eu1", "DQUORUM R 3", "OK")
 		s.slowDown("eu1", "eu3", 2*time.Second)
 		written := make(chan string, 1)
-		go func() { written <- s.do("eu1", "SET n 7") }() // it reads first, as it may replace a counter
+		go func() { written <- s.do("eu1", "SET a 7") }() // eu1 leads its slot, and reads first, as it may replace a counter
 		time.Sleep(wanDelay)
 		s.want("us1", "DCLUSTER SITE HOME us DATABASES 0", "All sites refuse")
 		time.Sleep(3 * time.Second) // the later steps of a move outlast any write, and would hide a first step that does not wait
@@ -35,7 +36,7 @@ func TestSitesMoveAwaitsARunningWrite(t *testing.T) {
 			}
 		}
 		s.await("us1", "DEL nothing", "(integer) 0")
-		if seen, reply := s.do("us1", "GET n"), <-written; reply != "OK" || seen != "7" {
+		if seen, reply := s.do("us1", "GET a"), <-written; reply != "OK" || seen != "7" {
 			t.Errorf("the old home has answered %s, and the new one has opened with %s", reply, seen)
 		}
 	})

@@ -78,6 +78,7 @@ func TestStatusNamesTheSiteThatIsBehind(t *testing.T) {
 		setFree(minFree * 3 / 4)
 		time.Sleep(2 * time.Second)
 		s.each("eu1", keys, "SET c# v")
+		time.Sleep(2 * time.Second) // until all owners have refused them, the writes are in flight
 		s.awaitFinding("eu2", "site us is full at us1, us2, us3")
 		setFree(0)
 		s.watchCatchUp(3*keys, "eu", "eu2", "us1")

@@ -183,10 +183,14 @@ func lMPop(s *command.MultiKey, c *command.Call) (command.Reply, error) {
 	return command.NullArray(), nil
 }
 
-// popFirst is LMPOP and ZMPOP across slots: it tries one key after the other, until one has elements.
+// popFirst is LMPOP and ZMPOP across slots: it tries one key after the other, until one has elements. Only the first
+// needs no transaction, as no other key has to stay empty for it.
 func popFirst(x *command.Composer) (command.Reply, error) {
 	keys := len(x.Command.KeyPositions(x.Args))
-	for _, key := range x.Args[2 : 2+keys] {
+	for i, key := range x.Args[2 : 2+keys] {
+		if i > 0 && !x.IsAtomic() {
+			return x.RunUndivided()
+		}
 		reply, err := x.AskOne(x.Step(x.Command.Name, append([][]byte{[]byte("1"), key}, x.Args[2+keys:]...)...))
 		if err != nil || len(reply.List()) > 0 {
 			return reply, err

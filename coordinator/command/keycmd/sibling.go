@@ -20,7 +20,7 @@ var siblingCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Read all siblings of a key or field, with a context", Cost: spec.ValueSize,
 		},
-		Parse: parseDGet, Handler: dget, Needs: siblingProjection,
+		Leaderless: true, Parse: parseDGet, Handler: dget, Needs: siblingProjection,
 	},
 	{
 		Spec: spec.Spec{
@@ -31,7 +31,7 @@ var siblingCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "OW update")},
 			Summary: "Write a value that replaces the siblings in a context", Cost: spec.ValueSize,
 		},
-		Class: command.Blind, Parse: parseDPut, Handler: dput, Event: command.EventNamed("set"), Needs: siblingProjection,
+		Class: command.Blind, Leaderless: true, Parse: parseDPut, Handler: dput, Event: command.EventNamed("set"), Needs: siblingProjection,
 	},
 	{
 		Spec: spec.Spec{
@@ -40,7 +40,7 @@ var siblingCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RM delete")},
 			Summary: "Delete only the siblings in a context", Cost: spec.ValueSize,
 		},
-		Class: command.Blind, Parse: parseDDel, Handler: ddel, Event: command.EventNamed("del"), Needs: siblingProjection,
+		Class: command.Blind, Leaderless: true, Parse: parseDDel, Handler: ddel, Event: command.EventNamed("del"), Needs: siblingProjection,
 	},
 }
 
