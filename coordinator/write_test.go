@@ -357,7 +357,7 @@ func TestWriteStragglers(t *testing.T) {
 	})
 }
 
-// A SET replaces the INCR before it, although that has not reached the client's node, and neither waits for that copy.
+// A SET replaces the INCR before it, although that has not reached the client's node, and neither waits long for that copy.
 func TestSetNeedsNoCopyAtItsOrigin(t *testing.T) {
 	bubble(t, 3, Options{Timeout: time.Second}, func(r *rig) {
 		run := r.pipelines(false)
@@ -365,7 +365,7 @@ func TestSetNeedsNoCopyAtItsOrigin(t *testing.T) {
 		r.setFate(only(other.name, peer.KindApply, fate{delay: time.Second}))
 		began := time.Now()
 		run(other, "INCR k")
-		if run(other, "SET k 5"); time.Since(began) > 20*time.Millisecond {
+		if run(other, "SET k 5"); time.Since(began) > 2*originWait+20*time.Millisecond {
 			t.Errorf("INCR and SET took %v", time.Since(began))
 		}
 		time.Sleep(3 * time.Second)
@@ -417,6 +417,17 @@ func TestRefusedWriteFailsItsWholeSlot(t *testing.T) {
 		r.nodes["n1"].WriteTxn(context.Background(), quorum.Request{}, writes)
 		if writes[0].Err == nil || writes[0].Err != writes[1].Err {
 			t.Errorf("the writes fail with %v, and with %v", writes[0].Err, writes[1].Err)
+		}
+	})
+}
+
+// A forwarded write reaches its origin's replica before the client goes on, so a read of that replica alone sees it.
+func TestOriginHasItsWrites(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		_, _, origin := r.ownersOf("k")
+		r.setFate(only(origin.name, peer.KindApply, fate{delay: 20 * time.Millisecond}))
+		if r.pipelines(false)(origin, "SET k v"); origin.holds("k") == nil {
+			t.Error("the origin lacks its client's write")
 		}
 	})
 }
