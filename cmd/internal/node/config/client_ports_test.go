@@ -44,3 +44,20 @@ func TestReplicaPortSparesOtherNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestSentinelWarning(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		cfg  Config
+		want bool
+	}{
+		{Config{AddrMode: ModeBoth}, false},
+		{Config{AddrMode: ModeBoth, SentinelAddr: "127.0.0.1:26379"}, true},
+		{Config{AddrMode: ModeBoth, TLSSentinelAddr: "127.0.0.1:26380"}, true},
+		{Config{AddrMode: ModeStandalone, SentinelAddr: "127.0.0.1:26379"}, false},
+	} {
+		if got := c.cfg.SentinelWarning(); (got != "") != c.want {
+			t.Errorf("%+v: %q", c.cfg, got)
+		}
+	}
+}

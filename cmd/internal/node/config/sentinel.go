@@ -29,6 +29,16 @@ func (c Config) SentinelConns(openFiles int) int {
 	return min(maxSentinelConns, max(1, openFiles/sentinelShare))
 }
 
+// SentinelWarning returns advice if the addresses that the Sentinel names look like a cluster, and otherwise "".
+// A Sentinel port does not change the mode, because cluster clients may start at --addr.
+func (c Config) SentinelWarning() string {
+	if !IsOn(c.SentinelAddr) && !IsOn(c.TLSSentinelAddr) || c.AddrMode == ModeStandalone {
+		return ""
+	}
+	return "the Sentinel names addresses that answer CLUSTER, so clients such as StackExchange.Redis switch to cluster mode: " +
+		"give all nodes --addr-mode standalone, unless cluster clients start at --addr"
+}
+
 func (c Config) validateSentinel() error {
 	if IsOn(c.TLSSentinelAddr) && !IsOn(c.TLSAddr) {
 		return fmt.Errorf("--tls-sentinel-addr %s needs --tls-addr: clients that come by TLS are never sent to a plain port", c.TLSSentinelAddr)
