@@ -1,6 +1,7 @@
 package sentinel
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net"
@@ -15,13 +16,14 @@ import (
 	"github.com/dynaring/dynaring/resp/session"
 )
 
-const errLongCommand = command.Fault("ERR Protocol error: the command is too long for a Sentinel port")
+const errLongName = command.Fault("ERR the name is too long for a Sentinel port")
 
 // conn is a client's connection. One goroutine serves its commands. From the first subscription
 // on, a second one sends events.
 type conn struct {
 	s      *Server
 	socket net.Conn
+	in     reader
 	from   origin
 	id     int64
 	name   []byte // of CLIENT SETNAME
@@ -40,6 +42,7 @@ type conn struct {
 func newConn(s *Server, socket net.Conn, byTLS bool) *conn {
 	ip, _, _ := net.SplitHostPort(socket.RemoteAddr().String()) // it is a TCP address
 	c := &conn{s: s, socket: socket, from: origin{ip, byTLS}, id: s.lastID.Add(1)}
+	c.in = reader{socket: socket, framer: proto.NewFramer(maxCommand), permits: s.largeBuffers}
 	c.mu.protocol = proto.RESP2
 	return c
 }
@@ -58,14 +61,10 @@ func (c *conn) serve(ctx context.Context) {
 			c.sendEvents(ctx, since)
 		})
 	})
-	framer := proto.NewFramer(proto.MaxBulkUnauth)
+	defer c.in.release()
 	c.socket.SetDeadline(time.Now().Add(idleTimeout))
 	for {
-		requests, err := framer.Next(1, true)
-		if len(requests) == 0 && framer.Buffered() >= maxCommand {
-			err = errLongCommand
-		}
-		switch {
+		switch requests, err := c.in.next(); {
 		case len(requests) > 0:
 			if !c.serveCommand(ctx, requests[0]) {
 				return
@@ -75,11 +74,8 @@ func (c *conn) serve(ctx context.Context) {
 			c.send(err)
 			c.mu.Unlock()
 			return
-		default:
-			n, err := c.socket.Read(framer.Space())
-			if framer.Wrote(n); err != nil {
-				return
-			}
+		case !c.in.fill(ctx):
+			return
 		}
 	}
 }
@@ -97,11 +93,7 @@ func (c *conn) serveCommand(ctx context.Context, req proto.Request) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	reply := c.run(ctx, req)
-	var idleUntil time.Time
-	if c.subscriptionCount() == 0 {
-		idleUntil = time.Now().Add(idleTimeout)
-	}
-	c.socket.SetReadDeadline(idleUntil)
+	defer c.awaitCommand()
 	switch reply := reply.(type) {
 	case replies:
 		return c.send(reply...)
@@ -110,6 +102,15 @@ func (c *conn) serveCommand(ctx context.Context, req proto.Request) bool {
 		return false
 	}
 	return c.send(reply)
+}
+
+// awaitCommand sets the deadline for the next command. c.mu is held.
+func (c *conn) awaitCommand() {
+	var idleUntil time.Time
+	if c.in.shrink(); c.subscriptionCount() == 0 || c.in.hasPermit {
+		idleUntil = time.Now().Add(idleTimeout)
+	}
+	c.socket.SetReadDeadline(idleUntil)
 }
 
 // send writes replies, and reports whether the client has taken them. c.mu is held.
@@ -147,9 +148,6 @@ var handlers = map[string]handler{
 
 // run returns the reply to a command.
 func (c *conn) run(ctx context.Context, req proto.Request) any {
-	if req.Refused != "" {
-		return command.Fault(req.Refused)
-	}
 	name := strings.ToLower(string(req.Args[0]))
 	switch h, ok := handlers[name]; {
 	case !ok:
@@ -207,7 +205,10 @@ func (c *conn) hello(ctx context.Context, args [][]byte) any {
 }
 
 func (c *conn) setName(name []byte) error {
-	c.name = name
+	if len(name) > smallBuffer {
+		return errLongName
+	}
+	c.name = bytes.Clone(name)
 	return nil
 }
 
@@ -222,7 +223,9 @@ func (c *conn) client(_ context.Context, args [][]byte) any {
 	case command.Is(sub, "GETNAME"):
 		return c.name
 	case command.Is(sub, "SETNAME") && len(args) == 3:
-		c.name = args[2]
+		if err := c.setName(args[2]); err != nil {
+			return err
+		}
 	case command.OneOf(sub, "SETINFO", "TRACKING", "NO-EVICT", "NO-TOUCH", "CAPA") < 0:
 		return dispatch.ErrSubcommand(args)
 	}

@@ -31,6 +31,7 @@ var help = []proto.Simple{
 
 // sentinel serves SENTINEL.
 func (c *conn) sentinel(ctx context.Context, args [][]byte) any {
+	c.s.opts.AwaitView(ctx)
 	v := &c.s.current.Load().View
 	sub := strings.ToLower(string(args[1]))
 	switch sub {

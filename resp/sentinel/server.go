@@ -21,10 +21,14 @@ const (
 	maxLifetime  = 24 * time.Hour
 	writeTimeout = time.Second
 	// maxSubscriptions is how many channels and patterns a client may subscribe to.
-	maxSubscriptions = 32
-	maxChannel       = 128 // bytes of a channel or pattern
+	maxSubscriptions   = 1024
+	maxSubscribedBytes = 16 << 10
 	// maxCommand is how many bytes of one command are buffered.
-	maxCommand = 8 << 10
+	maxCommand = 1 << 20
+	// Only maxLargeBuffers connections at a time read more than smallBuffer bytes ahead. Others wait for permitTimeout.
+	smallBuffer     = 8 << 10
+	maxLargeBuffers = 4
+	permitTimeout   = time.Second
 
 	acceptPause = 10 * time.Millisecond // after a failed accept: there may be too many open files
 )
@@ -40,6 +44,8 @@ type Options struct {
 	CheckPassword func(ctx context.Context, addr, user string, password []byte) error
 	// Tell gives the news of [Server.AppendNews] to [Server.Hear] at other nodes. It waits only briefly.
 	Tell func(ctx context.Context, nodes []string)
+	// AwaitView delays an answer while the view may lack a failover, because this node has been away.
+	AwaitView func(ctx context.Context)
 	// MaxConns is how many clients may be connected. Beyond it, the oldest connection of the
 	// address that has most is closed.
 	MaxConns int
@@ -56,6 +62,9 @@ type Server struct {
 	lastID  atomic.Int64 // of clients
 	asked   atomic.Bool
 
+	largeBuffers chan struct{} // see reader
+	election     election
+
 	answered    nameList
 	nameDropped atomic.Bool
 }
@@ -70,24 +79,27 @@ type snapshot struct {
 // New returns a server that knows no ready node yet.
 func New(o Options) *Server {
 	s := &Server{opts: o, limiter: preauth.New(preauth.Options{Port: "sentinel", Timeout: maxLifetime, Max: o.MaxConns, Logger: o.Logger})}
+	s.largeBuffers, s.election.votes = make(chan struct{}, maxLargeBuffers), map[string]string{}
 	s.current.Store(&snapshot{replaced: make(chan struct{})})
 	return s
 }
 
-// Update replaces the view, and tells subscribers of the nodes that have dropped out. It never waits,
-// and must not be called concurrently with itself.
-func (s *Server) Update(v View) {
+// Update replaces the view, and tells subscribers of the nodes that have dropped out. It reports whether
+// the other Sentinels are known to name the same masters. It never waits, and must not be called concurrently with itself.
+func (s *Server) Update(v View) (agreed bool) {
+	v.masters, agreed = s.election.propose(&v)
 	if before := s.current.Load(); !v.equal(&before.View) {
 		before.next = &snapshot{View: v, replaced: make(chan struct{})}
 		s.current.Store(before.next)
 		close(before.replaced)
 	}
+	return agreed
 }
 
 // Asked reports whether this Sentinel has ever named a master.
 func (s *Server) Asked() bool { return s.asked.Load() }
 
-// ReadyNodes returns among how many nodes this Sentinel spreads its clients.
+// ReadyNodes returns how many nodes this Sentinel may name.
 func (s *Server) ReadyNodes() int { return len(s.current.Load().Ready) }
 
 // Stats returns the counts of connections.

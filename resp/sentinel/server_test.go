@@ -56,7 +56,7 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	f := &fixture{ln: &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}, Server: New(Options{
 		Names: []string{"mymaster", "jobs"}, Version: "7.0.15", MaxConns: 100, Logger: slog.New(slog.DiscardHandler),
-		Tell: func(context.Context, []string) {},
+		Tell: func(context.Context, []string) {}, AwaitView: func(context.Context) {},
 		CheckPassword: func(_ context.Context, _, _ string, password []byte) error {
 			if string(password) != "secret" {
 				return command.Fault("WRONGPASS")
@@ -157,7 +157,7 @@ func TestNamesSpreadAndAreLimited(t *testing.T) {
 	var asked *Server
 	options.Tell = func(_ context.Context, nodes []string) {
 		if slices.Equal(nodes, []string{"n2"}) {
-			told.Hear(asked.AppendNews(nil))
+			told.Hear("n1", asked.AppendNews(nil))
 		}
 	}
 	asked, v := New(options), &View{Self: node(1), Ready: nodes(1, 2)}
@@ -167,7 +167,7 @@ func TestNamesSpreadAndAreLimited(t *testing.T) {
 	for i := range 2 * maxNames {
 		asked.noteName(t.Context(), v, fmt.Sprint(i))
 	}
-	restarted.Hear(append(asked.AppendNews(nil), 99, 1, 'x', newsName, 200)) // of a later release, and cut off
+	restarted.Hear("n1", append(asked.AppendNews(nil), 99, 1, 'x', newsName, 200)) // of a later release, and cut off
 	for _, s := range []*Server{asked, told, restarted} {
 		if got := s.eventNames(); len(got) != 1+maxNames || got[0] != "own" || got[1] != "0" {
 			t.Errorf("events are sent under %q", got)
@@ -230,10 +230,55 @@ func TestLongCommandEndsTheConnection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newFixture(t).connect()
-		go io.WriteString(c, strings.Repeat("PING\r\n", maxCommand)+"PING "+strings.Repeat("x", maxCommand))
+		go io.WriteString(c, strings.Repeat("PING\r\n", smallBuffer)+fmt.Sprintf("*2\r\n$4\r\nPING\r\n$%d\r\n", maxCommand)+strings.Repeat("x", maxCommand))
 		got, _ := io.ReadAll(c.in)
-		if rest, ok := strings.CutPrefix(string(got), strings.Repeat("+PONG\r\n", maxCommand)); !ok || rest != "-"+string(errLongCommand)+"\r\n" {
+		if rest, ok := strings.CutPrefix(string(got), strings.Repeat("+PONG\r\n", smallBuffer)); !ok || rest != "-"+string(errLongCommand)+"\r\n" {
 			t.Errorf("the replies end with %q", got[max(0, len(got)-100):])
+		}
+	})
+}
+
+// Lettuce subscribes to 13 channels at once, which is more than a port with logins takes from a stranger.
+func TestLongCommandsAreServed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, long := newFixture(t), strings.Repeat("x", 100_000)
+		for range maxLargeBuffers + 1 { // each gives its permit back
+			c := f.connect()
+			fmt.Fprint(c, "*101\r\n$9\r\nSUBSCRIBE\r\n")
+			for i := range 100 {
+				fmt.Fprintf(c, "$2\r\n%02d\r\n", i)
+			}
+			if got := c.receive(); !strings.HasSuffix(got, "subscribe 99 :100\n") {
+				t.Fatalf("SUBSCRIBE: %s", got)
+			}
+			fmt.Fprintf(c, "*2\r\n$4\r\nPING\r\n$%d\r\n%s\r\n", len(long), long)
+			if time.Sleep(time.Millisecond); c.receive() != "*2 pong "+long+"\n" {
+				t.Fatal("a long PING is not answered")
+			}
+			time.Sleep(2 * idleTimeout)
+			fmt.Fprintf(c, "SUBSCRIBE %s\r\n", long[:maxSubscribedBytes])
+			if got := c.receive(); got != "-"+string(errSubscriptions)+"\n" {
+				t.Fatalf("a long channel: %.100s", got)
+			}
+		}
+	})
+}
+
+func TestUnfinishedLongCommandsAreLimited(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		for i := range maxLargeBuffers + 1 {
+			c := f.connect()
+			fmt.Fprint(c, "SUBSCRIBE a\r\n")
+			c.receive()
+			if _, err := fmt.Fprint(c, strings.Repeat("x", 4*smallBuffer)); (err == nil) != (i < maxLargeBuffers) {
+				t.Errorf("client %d: %v", i, err)
+			}
+		}
+		if time.Sleep(idleTimeout); len(f.largeBuffers) > 0 {
+			t.Error("silent clients keep their buffers")
 		}
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 )
 
-var errSubscriptions = command.Fault(fmt.Sprintf("ERR a Sentinel takes at most %d subscriptions of %d bytes each", maxSubscriptions, maxChannel))
+var errSubscriptions = command.Fault(fmt.Sprintf("ERR a Sentinel takes at most %d subscriptions of %d bytes in all", maxSubscriptions, maxSubscribedBytes))
 
 // subscriptionKind tells channels from patterns.
 type subscriptionKind uint8
@@ -33,7 +33,7 @@ func (k subscriptionKind) subscribe(c *conn, _ context.Context, args [][]byte) a
 	var confirmations replies
 	for _, arg := range args[1:] {
 		if name := string(arg); !slices.Contains(c.mu.subscriptions[k], name) {
-			if c.subscriptionCount() == maxSubscriptions || len(name) > maxChannel {
+			if c.subscriptionCount() == maxSubscriptions || c.subscribedBytes()+len(name) > maxSubscribedBytes {
 				return append(confirmations, errSubscriptions)
 			}
 			c.mu.subscriptions[k] = append(c.mu.subscriptions[k], name)
@@ -65,6 +65,16 @@ func (k subscriptionKind) unsubscribe(c *conn, _ context.Context, args [][]byte)
 // subscriptionCount counts channels and patterns. c.mu is held.
 func (c *conn) subscriptionCount() int {
 	return len(c.mu.subscriptions[channel]) + len(c.mu.subscriptions[pattern])
+}
+
+// subscribedBytes adds up the lengths of channels and patterns. c.mu is held.
+func (c *conn) subscribedBytes() (n int) {
+	for _, names := range c.mu.subscriptions {
+		for _, name := range names {
+			n += len(name)
+		}
+	}
+	return n
 }
 
 // onlyListens reports whether the client cannot tell replies from events. c.mu is held.

@@ -1,11 +1,9 @@
 package sentinel
 
 import (
-	"cmp"
+	"maps"
 	"net"
 	"slices"
-
-	"github.com/cespare/xxhash/v2"
 )
 
 // View is what a Sentinel knows of the cluster. It is immutable.
@@ -13,6 +11,13 @@ type View struct {
 	Self  Node
 	Ready []Node // the nodes that may be named as master; empty if this node cannot tell
 	Peers []Node // the other Sentinels, ready or not
+	// InUse says that a client has asked some Sentinel. Until then, a node that returns gets its groups back.
+	InUse bool
+	// OlderPeers says that some Sentinel holds no elections, and hashes clients over the ready nodes. Then all
+	// do, because a client that gets two answers in turn fails over again and again.
+	OlderPeers bool
+
+	masters assignment // set by [Server.Update]
 }
 
 // Node is a member that has a Sentinel port.
@@ -69,17 +74,17 @@ func (v *View) readyFor(from origin) (ready []instance) {
 	return ready
 }
 
-// masterFor picks a client's master by rendezvous hashing, so that a node that comes or goes moves
-// only its own clients.
+// masterFor returns a client's master. If the assigned node lacks the client's kind of port, the client is
+// hashed over the nodes that have it.
 func (v *View) masterFor(from origin) (m instance, ok bool) {
-	var best uint64
-	for _, n := range v.readyFor(from) {
-		score := xxhash.Sum64String(from.ip + " " + n.Name)
-		if !ok || cmp.Or(cmp.Compare(score, best), cmp.Compare(n.Name, m.Name)) > 0 {
-			m, best, ok = n, score, true
-		}
+	ready, assigned := v.readyFor(from), v.masters.masterOf(from.ip)
+	if len(ready) == 0 {
+		return m, false
 	}
-	return m, ok
+	if at := slices.IndexFunc(ready, func(n instance) bool { return n.Name == assigned }); at >= 0 {
+		return ready[at], true
+	}
+	return slices.MaxFunc(ready, func(a, b instance) int { return compareForClient(from.ip, a.Name, b.Name) }), true
 }
 
 // replicasFor returns the replica ports of the ready nodes besides a client's master. If none of
@@ -109,5 +114,5 @@ func (v *View) peersFor(from origin) []Node {
 }
 
 func (v *View) equal(o *View) bool {
-	return v.Self == o.Self && slices.Equal(v.Ready, o.Ready) && slices.Equal(v.Peers, o.Peers)
+	return v.Self == o.Self && slices.Equal(v.Ready, o.Ready) && slices.Equal(v.Peers, o.Peers) && maps.Equal(v.masters, o.masters)
 }

@@ -119,7 +119,7 @@ func failOver(t *testing.T, libraries []sentinelLibrary, fault nodeFault) map[st
 }
 
 // TestSentinelSpreadsClients: clients of different addresses are spread over the ready nodes, and
-// all Sentinels agree. A node that fails moves only its own clients, and gets them back.
+// all Sentinels agree. A node that fails moves only its own clients, and its return moves none.
 func TestSentinelSpreadsClients(t *testing.T) {
 	t.Parallel()
 	const sources = 90
@@ -154,7 +154,8 @@ func TestSentinelSpreadsClients(t *testing.T) {
 	if got := c.n(1).metrics().values["dynaring_sentinel_ready_nodes"]; got != "2" {
 		t.Errorf("dynaring_sentinel_ready_nodes is %q, want 2", got)
 	}
-	for i, addr := range c.agreedMasters(sources, c.n(1), c.n(2)) {
+	without := c.agreedMasters(sources, c.n(1), c.n(2))
+	for i, addr := range without {
 		if moved, mustMove := addr != before[i], before[i] == c.n(3).addr(); moved != mustMove {
 			t.Errorf("without n3, client %d is sent to %s, before to %s", i, addr, before[i])
 		}
@@ -162,8 +163,8 @@ func TestSentinelSpreadsClients(t *testing.T) {
 
 	c.n(3).start()
 	c.waitForSentinels(3)
-	if after := c.agreedMasters(sources, c.nodes...); !slices.Equal(after, before) {
-		t.Errorf("with n3 back, clients are sent to %v, before to %v", after, before)
+	if after := c.agreedMasters(sources, c.nodes...); !slices.Equal(after, without) {
+		t.Errorf("with n3 back, clients are sent to %v, before to %v", after, without)
 	}
 }
 

@@ -20,7 +20,8 @@ func (n *Node) openSentinel() {
 	n.sentinel = sentinel.New(sentinel.Options{
 		Names: n.cfg.SentinelNames, Version: dispatch.RedisVersion, CheckPassword: n.checkPassword,
 		MaxConns: n.cfg.SentinelConns(n.deps.OpenFiles), Logger: log, Panics: n.panics,
-		Tell: func(ctx context.Context, nodes []string) { n.readiness.Tell(ctx, nodes) },
+		Tell:      func(ctx context.Context, nodes []string) { n.readiness.Tell(ctx, nodes) },
+		AwaitView: func(ctx context.Context) { n.readiness.AwaitView(ctx) },
 	})
 	n.readiness = readiness.New(readiness.Options{
 		Mesh: &n.mesh, Sentinel: n.sentinel, Health: n.health, Replicas: !n.cfg.SentinelNoReplicas,

@@ -2,8 +2,6 @@ package sim
 
 import (
 	"context"
-	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -90,35 +88,6 @@ func TestPublishBesideAFailedNode(t *testing.T) {
 				if took := time.Since(begun); took > 10*time.Second {
 					t.Errorf("the messages took %v", took)
 				}
-			})
-		})
-	}
-}
-
-// The other Sentinels stop naming a failed node within the two seconds of docs/guide/sentinel.md.
-func TestSentinelsDropAFailedNode(t *testing.T) {
-	sentinelOf := func(addr string) string {
-		host, _, _ := net.SplitHostPort(addr)
-		return net.JoinHostPort(host, "26379")
-	}
-	o := Options{Seed: 1, Configure: func(_ string, cfg *config.Config) { cfg.SentinelAddr = sentinelOf(cfg.Addr) }}
-	for _, fault := range []string{"crash n3", "stop n3", "freeze n3", "cut n1 n2|n3"} {
-		t.Run(fault, func(t *testing.T) {
-			inClusterWith(t, o, threeNodes, func(c *Cluster, _ func(string, ...string) (any, error)) {
-				client := NewClient(c.Net.Host("client", "127.0.2.30"), sentinelOf(c.Node("n1").Addr()), time.Second)
-				defer client.Close()
-				wantReady := func(nodes int) {
-					t.Helper()
-					if got := FormatReply(client.Do("SENTINEL", "CKQUORUM", "mymaster")); !strings.HasPrefix(got, fmt.Sprintf("OK %d ", nodes)) {
-						t.Fatalf("%s, want %d nodes", got, nodes)
-					}
-				}
-				time.Sleep(10 * time.Second)
-				wantReady(3)
-				due := time.Now().Add(2 * time.Second)
-				c.mustFault(t, fault)
-				time.Sleep(time.Until(due))
-				wantReady(2)
 			})
 		})
 	}

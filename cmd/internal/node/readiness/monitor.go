@@ -22,6 +22,10 @@ const (
 	tellTimeout = 100 * time.Millisecond
 	// lastingEjection is longer than an ejection for a hiccup, with its probation. That moves no client.
 	lastingEjection = 9 * time.Second
+	// longPause is a time between two rounds after which the peers may have dropped this node.
+	longPause = (silentRounds - 1) * roundTime
+	// catchUpPoll is how often a waiting query checks whether the node has caught up.
+	catchUpPoll = 10 * time.Millisecond
 )
 
 // Options configure a [Monitor].
@@ -41,15 +45,18 @@ type Monitor struct {
 	mu   struct {
 		sync.Mutex
 		tracker
+		lastRound  time.Time
+		staleUntil map[string]int // by peer, a round: see staleRounds
 	}
-	changed chan struct{} // a peer's level has dropped between two rounds
+	changed chan struct{} // a peer's level has dropped, or its vote has changed, between two rounds
 	logged  []string      // the ready nodes as last logged; only Run uses it
 }
 
 // New returns a monitor for which no node is ready yet.
 func New(o Options) *Monitor {
 	m := &Monitor{opts: o, changed: make(chan struct{}, 1)}
-	m.mu.tracker = tracker{self: o.Mesh.Self, peers: map[string]Level{}}
+	m.mu.tracker = tracker{self: o.Mesh.Self, peers: map[string]Level{}, catchUpBy: silentRounds}
+	m.mu.staleUntil = map[string]int{}
 	m.publish()
 	return m
 }
@@ -66,7 +73,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 		case <-m.changed:
 			var ready []string
 			m.update(func(t *tracker) { ready = t.ready() })
-			m.opts.Sentinel.Update(m.view(ready))
+			m.updateView(ready)
 		case <-ctx.Done():
 			m.update(func(t *tracker) { t.own.level = Out })
 			m.Tell(context.WithoutCancel(ctx), m.otherSentinels())
@@ -80,18 +87,47 @@ func (m *Monitor) runRound() {
 	asked, silent := m.opts.Sentinel.Asked(), m.hearPeers()
 	m.update(func(t *tracker) {
 		t.own.inUse = t.own.inUse || asked
+		if m.wasPaused() {
+			t.notePause()
+		}
+		m.mu.lastRound = time.Now()
 		t.beginRound(level, silent)
 	})
-	m.publish()
 	var (
 		ready      []string
 		disconnect bool
 	)
 	m.update(func(t *tracker) { ready, disconnect = t.ready(), t.endRound() })
-	m.opts.Sentinel.Update(m.view(ready))
+	m.updateView(ready)
 	m.logChange(ready, disconnect, reason)
 	if disconnect {
 		m.opts.DisconnectClients()
+	}
+}
+
+// updateView gives the Sentinel the ready nodes, and publishes its vote.
+func (m *Monitor) updateView(ready []string) {
+	v := m.view(ready)
+	m.update(func(t *tracker) { v.InUse = t.own.inUse })
+	agreed := m.opts.Sentinel.Update(v)
+	m.update(func(t *tracker) { t.noteView(len(v.Ready) > 0, agreed) })
+	m.publish()
+}
+
+// wasPaused reports whether a round is long overdue. m.mu is held.
+func (m *Monitor) wasPaused() bool {
+	return !m.mu.lastRound.IsZero() && time.Since(m.mu.lastRound) >= longPause
+}
+
+// AwaitView waits while a node that has started, or was paused or cut off, catches up with the other
+// Sentinels. It would otherwise call its former clients back.
+func (m *Monitor) AwaitView(ctx context.Context) {
+	for ctx.Err() == nil && m.opts.Sentinel.ReadyNodes() > 0 {
+		var isCurrent bool
+		if m.update(func(t *tracker) { isCurrent = t.hasCaughtUp() && !m.wasPaused() }); isCurrent {
+			return
+		}
+		time.Sleep(catchUpPoll)
 	}
 }
 
@@ -161,18 +197,32 @@ func (m *Monitor) hearPeers() (silent []string) {
 	others := m.otherSentinels()
 	m.update(func(t *tracker) {
 		maps.DeleteFunc(t.peers, func(name string, _ Level) bool { return !slices.Contains(others, name) })
+		maps.DeleteFunc(m.mu.staleUntil, func(_ string, round int) bool { return round <= t.round })
 	})
 	for _, name := range others {
-		switch _, silentFor := m.opts.Mesh.Outliers.Readiness(name); {
-		case !m.opts.Mesh.Peers.Up(name) && m.opts.Mesh.Peers.Presence(name) == peer.Gone:
+		isGone, isSilent := m.absenceOf(name)
+		var isStale bool
+		m.update(func(t *tracker) {
+			if isGone || isSilent {
+				m.mu.staleUntil[name] = t.round + staleRounds
+			}
+			_, isStale = m.mu.staleUntil[name]
+		})
+		switch {
+		case isGone:
 			m.record(name, heartbeat{level: Out}, nil)
-		case silentFor >= silentRounds*roundTime:
+		case isSilent:
 			silent = append(silent, name)
-		default:
+		case !isStale:
 			m.Hear(name)
 		}
 	}
 	return silent
+}
+
+func (m *Monitor) absenceOf(name string) (isGone, isSilent bool) {
+	_, silentFor := m.opts.Mesh.Outliers.Readiness(name)
+	return !m.opts.Mesh.Peers.Up(name) && m.opts.Mesh.Peers.Presence(name) == peer.Gone, silentFor >= silentRounds*roundTime
 }
 
 // Hear records the heartbeat in a peer's last health check. A nil monitor belongs to a node without a Sentinel port.
@@ -182,14 +232,18 @@ func (m *Monitor) Hear(name string) {
 	}
 	said, _ := m.opts.Mesh.Outliers.Readiness(name)
 	if h, ok := decodeHeartbeat(said); ok {
+		if isGone, isSilent := m.absenceOf(name); isGone || isSilent {
+			h.level = Out // or the next round would drop it again, and announce a failover
+		}
+		m.update(func(*tracker) { delete(m.mu.staleUntil, name) })
 		m.record(name, h, said[heartbeatBytes:])
 	}
 }
 
 func (m *Monitor) record(name string, h heartbeat, news []byte) {
-	m.opts.Sentinel.Hear(news)
+	isNews := m.opts.Sentinel.Hear(name, news)
 	m.update(func(t *tracker) {
-		if h.level < t.peers[name] {
+		if isNews || h.level < t.peers[name] {
 			wakeup.Signal(m.changed)
 		}
 		t.hear(name, h)
@@ -221,6 +275,7 @@ func (m *Monitor) view(ready []string) (v sentinel.View) {
 		default:
 			v.Peers = append(v.Peers, n)
 		}
+		v.OlderPeers = v.OlderPeers || peer.Version(meta.Newest) < peer.VersionHealth // votes travel in health checks
 		// A node that is cut off would see its peers fall silent one after the other, and move
 		// its subscribers from each to the next.
 		if slices.Contains(ready, n.Name) && (selfReady || m.opts.Mesh.Up(cluster, n.Name)) {

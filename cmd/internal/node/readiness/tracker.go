@@ -32,6 +32,8 @@ const (
 	// disconnectRounds is how long a node that has dropped out keeps ending connections: until
 	// the other Sentinels have surely stopped naming it. Whoever connects later means this node.
 	disconnectRounds = 2 * silentRounds
+	// staleRounds is how long after a silence a peer's last heartbeat may still be the one from before.
+	staleRounds = 3
 )
 
 // heartbeat is what a node says of itself: [level 1B][flags 1B].
@@ -70,6 +72,9 @@ type tracker struct {
 	round           int
 	lowerFor        int // rounds for which the observed level has been below own.level
 	disconnectUntil int // a round
+	// A node that has been away may have missed a failover. It has caught up in the round catchUpBy, or
+	// when the other Sentinels agree with it from the round trustFrom on.
+	trustFrom, catchUpBy int
 }
 
 // beginRound takes the level at which the node observes itself, and drops the peers that have been silent for silentRounds.
@@ -110,6 +115,23 @@ func (t *tracker) ready() (names []string) {
 	slices.Sort(names)
 	return names
 }
+
+// notePause records that this process has stood still for so long that its peers may have dropped it.
+func (t *tracker) notePause() {
+	t.trustFrom, t.catchUpBy = t.round+staleRounds, t.round+silentRounds
+}
+
+// noteView records whether the Sentinel names any node, and whether the other Sentinels agree.
+func (t *tracker) noteView(namesAny, agreed bool) {
+	switch {
+	case !namesAny:
+		t.catchUpBy = t.round + silentRounds
+	case agreed && t.round >= t.trustFrom:
+		t.catchUpBy = 0
+	}
+}
+
+func (t *tracker) hasCaughtUp() bool { return t.round >= t.catchUpBy }
 
 // endRound reports whether the node has to end its clients' connections now.
 func (t *tracker) endRound() (disconnect bool) {
