@@ -243,6 +243,7 @@ func (c *conn) setIdleDeadline() {
 func (c *conn) Close() error {
 	c.framer.Close()
 	o := c.session.Out
+	c.s.stopPushes(c.session.Client)
 	o.Drain()
 	var err error
 	if c.session.holdSocket {
@@ -253,6 +254,5 @@ func (c *conn) Close() error {
 	}
 	o.Wait()
 	c.s.Clients.Remove(c.session.Client)
-	c.s.stopPushes(c.session.Client)
 	return err
 }

@@ -451,15 +451,23 @@ func (n *fakeNode) Sweep(_ context.Context, _ route.Quorum, dbs wire.DBs, in []r
 func (n *fakeNode) SiteRing() *ring.Ring  { return nil }
 func (n *fakeNode) TellOtherSites([]byte) {}
 
-// Broadcast calls ReceiveBroadcast of all other nodes at once.
-func (n *fakeNode) Broadcast(message []byte) func() [][]byte {
-	var answers [][]byte
+func (n *fakeNode) Reaches(string) bool     { return true }
+func (n *fakeNode) Connection(string) int64 { return 1 }
+
+func (n *fakeNode) Others() (names []string) {
 	for _, other := range n.nodes {
 		if other != n {
-			answers = append(answers, other.server.ReceiveBroadcast(bytes.Clone(message)))
+			names = append(names, other.name)
 		}
 	}
-	return func() [][]byte { return answers }
+	return names
+}
+
+// Send calls the member's ReceiveBroadcast at once.
+func (n *fakeNode) Send(member string, message []byte, _ func()) func() ([]byte, bool) {
+	to := n.nodes[slices.IndexFunc(n.nodes, func(other *fakeNode) bool { return other.name == member })]
+	answer := to.server.ReceiveBroadcast(n.name, bytes.Clone(message))
+	return func() ([]byte, bool) { return answer, false }
 }
 
 // client returns a new session with the node, like that of a connection.

@@ -124,7 +124,7 @@ func TestMessagesReachEveryNode(t *testing.T) {
 
 // TestWhoCountsSubscribers: on the plain view a node counts the subscribers of the whole
 // cluster. On the cluster view it counts only its own, because clients of a Redis Cluster add
-// up the answers of all nodes. Messages reach all subscribers on both views.
+// up the answers of all nodes, except for SPUBLISH. Messages reach all subscribers on both views.
 func TestWhoCountsSubscribers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ls, c, stop := serveAll(t, 3, Options{})
@@ -147,7 +147,7 @@ func TestWhoCountsSubscribers(t *testing.T) {
 			cluster        [3]string
 		}{
 			{"PUBLISH news x", ":4", [3]string{":2", ":2", ":0"}},
-			{"SPUBLISH shard x", ":1", [3]string{":1", ":0", ":0"}},
+			{"SPUBLISH shard x", ":1", [3]string{":1", ":1", ":1"}},
 			{"PUBSUB NUMSUB news", "*2 $4 news :2", [3]string{"*2 $4 news :1", "*2 $4 news :1", "*2 $4 news :0"}},
 			{"PUBSUB SHARDNUMSUB shard", "*2 $5 shard :1", [3]string{"*2 $5 shard :1", "*2 $5 shard :0", "*2 $5 shard :0"}},
 			{"PUBSUB CHANNELS", "*2 $4 more $4 news", [3]string{"*1 $4 news", "*2 $4 more $4 news", "*0"}},
@@ -370,11 +370,11 @@ func TestSubscribersEnd(t *testing.T) {
 func TestReceiveBroadcast(t *testing.T) {
 	s := newFake(t, 1, Options{}).nodes[0].server
 	for _, m := range []string{"", "p", "p\x01", "p\x01a", "p\x01a\x02b", "p\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", "z\x01a", "s\x01a\x01b\x01c"} {
-		if got := s.ReceiveBroadcast([]byte(m)); got != nil {
+		if got := s.ReceiveBroadcast("n2", []byte(m)); got != nil {
 			t.Errorf("%q is answered with %q", m, got)
 		}
 	}
-	if parts, ok := broadcast.SplitParts(s.ReceiveBroadcast(broadcast.AppendParts([]byte{broadcast.Subscribers}, []byte("a"), nil))); !ok || len(parts) != 2 || broadcast.Number(parts[0]) != 0 {
+	if parts, ok := broadcast.SplitParts(s.ReceiveBroadcast("n2", broadcast.AppendParts([]byte{broadcast.Subscribers}, []byte("a"), nil))); !ok || len(parts) != 2 || broadcast.Number(parts[0]) != 0 {
 		t.Errorf("%q, %v", parts, ok)
 	}
 }
@@ -384,9 +384,10 @@ func FuzzReceiveBroadcast(f *testing.F) {
 	f.Add(broadcast.AppendParts([]byte{broadcast.Channels}, []byte("c*")))
 	f.Add(broadcast.AppendParts([]byte{broadcast.ShardSubscribers}, []byte("a"), []byte("b")))
 	f.Add([]byte{broadcast.Patterns})
+	f.Add(broadcast.Message(broadcast.AllSubscriptions, []byte{1}, []byte("c*"), []byte{2}, []byte{3}, nil, []byte{1}, nil))
 	s := newFake(f, 1, Options{}).nodes[0].server
 	f.Fuzz(func(t *testing.T, m []byte) {
-		answer := s.ReceiveBroadcast(m)
+		answer := s.ReceiveBroadcast("n2", m)
 		if _, ok := broadcast.SplitParts(answer); !ok {
 			t.Errorf("%q is answered with %q", m, answer)
 		}

@@ -16,6 +16,11 @@ import "encoding/binary"
 //	k   µs                outcome    of killing the scripts that have been running for so long
 //	j   µs                outcome    the same for functions
 //	r                     ms, name, arguments   of the function that has run for the longest time
+//	l   entries                      replace the sender's subscriptions in the directory
+//	u   entries                      update them
+//	w                                withdraw them
+//
+// An entry is three parts: the kind of subscription, its name, and the number of subscribers.
 type Op = byte
 
 // The operations.
@@ -31,18 +36,33 @@ const (
 	KillScripts      Op = 'k'
 	KillFunctions    Op = 'j'
 	RunningFunction  Op = 'r'
+
+	AllSubscriptions     Op = 'l'
+	ChangedSubscriptions Op = 'u'
+	TooManySubscriptions Op = 'w'
 )
 
 // Peers are the other nodes of the cluster.
 type Peers interface {
-	// Broadcast sends a message to all other live nodes at once. Each of them receives the
-	// messages of one caller in the order in which they were sent. Broadcast returns a function
-	// that waits a short time for the answers, and leaves out those that come later. The caller may
-	// reuse the message's memory when Broadcast returns.
-	Broadcast(message []byte) (answers func() [][]byte)
-	// TellOtherSites sends a message to the live nodes of other sites, which Broadcast leaves out.
+	// TellOtherSites sends a message to the live nodes of other sites.
 	TellOtherSites(message []byte)
+
+	// Others returns the names of the site's other members.
+	Others() []string
+	// Send sends a message to a member, which receives the messages of one caller in their order. It
+	// never waits, and keeps nothing of the message. It calls lost, unless that is nil, if the message
+	// may not arrive.
+	Send(member string, message []byte, lost func()) Answer
+	// Reaches reports whether a member is expected to get what is sent now, if only after a pause.
+	Reaches(member string) bool
+	// Connection identifies the connection to a member; 0: there is none, or the member's release has
+	// no directory of subscriptions.
+	Connection(member string) int64
 }
+
+// Answer waits a short time for a member's answer, and may be called once. isLate means that there is
+// none yet, but that the member is expected to get the message.
+type Answer = func() (answer []byte, isLate bool)
 
 // Responder answers the messages of some operations on this node.
 type Responder interface {

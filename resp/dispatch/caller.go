@@ -176,7 +176,7 @@ func (c *Caller) NewSpool(isSet bool) *output.Spool {
 func (c *Caller) AskNodes(local broadcast.Responder, message []byte, each func(parts [][]byte)) {
 	var answers [][]byte
 	if c.Session.View == topology.PlainView {
-		answers = c.Server.Cluster.Broadcast(message)()
+		answers = c.Server.Hub.AskOthers(message)
 	}
 	for _, answer := range append(answers, broadcast.Receive(message, local)) {
 		if parts, ok := broadcast.SplitParts(answer); ok {

@@ -7,19 +7,18 @@ import (
 	"github.com/dynaring/dynaring/resp/broadcast"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/output"
-	"github.com/dynaring/dynaring/resp/topology"
+	"github.com/dynaring/dynaring/resp/pubsub"
 )
 
 // publish returns the command that publishes on channels of a kind. It answers how many
-// subscriptions got the message: on the cluster view those of this node, on the plain view also those
-// of the nodes that answer in time. It waits for their answers on both views: that is the
+// subscriptions get the message. It waits for the other nodes even if theirs do not count: that is the
 // backpressure which keeps a client from publishing faster than the nodes deliver.
 func publish(kind output.ChannelKind) func(*dispatch.Caller, [][]byte) func() any {
 	return func(c *dispatch.Caller, args [][]byte) func() any {
 		local, own, remote := c.Server.Hub.Publish(c.Session.Out, kind, args[1], args[2])
 		c.OwnMessages = append(c.OwnMessages, own...)
 		return func() any {
-			if n := remote(); c.Session.View == topology.PlainView {
+			if n := remote(); pubsub.CountsAllNodes(kind, c.Session.View) {
 				return local + n
 			}
 			return local

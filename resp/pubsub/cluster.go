@@ -9,15 +9,12 @@ import (
 
 // Publish delivers a message to the subscribers on all nodes, and returns how many subscriptions of
 // this node got it. It sends to the other nodes first, so that they deliver while this node does.
-// remote waits for their answers, and returns the sum of those that come in time. The messages for
+// remote waits a short time for their answers, and returns their subscriptions. The messages for
 // the publisher's own subscriptions are not delivered but returned, as they have to follow its reply.
 func (h *Hub) Publish(from *output.Outbox, kind output.ChannelKind, channel, message []byte) (local int64, own []*output.Message, remote func() int64) {
-	op := broadcast.Publish
-	if kind == output.ShardChannel {
-		op = broadcast.ShardPublish
-	}
+	op, _ := opsOf(kind)
 	published := broadcast.Message(op, channel, message)
-	answers := h.peers.Broadcast(published)
+	answers := h.broadcast(published, broadcast.Message(op, channel, nil))
 	h.peers.TellOtherSites(published)
 	local = h.publishTo(func(s Subscriber, m *output.Message, f match) bool {
 		if s.Out != from {
@@ -29,47 +26,104 @@ func (h *Hub) Publish(from *output.Outbox, kind output.ChannelKind, channel, mes
 	return local, own, func() int64 { return broadcast.Sum(answers()) }
 }
 
-// EstimateSubscribers returns how many clients have subscribed to a channel by its name: on the
-// cluster view those of this node, on the plain view also those of the other nodes. The count of the
-// other nodes may be up to countLifetime old.
-func (h *Hub) EstimateSubscribers(kind output.ChannelKind, channel []byte, view topology.View) int64 {
-	local := int64(h.count(kind, channel))
-	if view == topology.ClusterView {
-		return local
+// AskOthers returns the other members' answers to a question. If it is about subscriptions, the directory
+// answers for those that are late.
+func (h *Hub) AskOthers(question []byte) [][]byte { return h.broadcast(question, question)() }
+
+// broadcast sends a message to the other members. For each that is late, the directory gets the question.
+func (h *Hub) broadcast(message, question []byte) (answers func() [][]byte) {
+	others := h.peers.Others()
+	pending := make([]broadcast.Answer, len(others))
+	for i, member := range others {
+		pending[i] = h.peers.Send(member, message, nil)
 	}
-	op := broadcast.Subscribers
-	if kind == output.ShardChannel {
-		op = broadcast.ShardSubscribers
+	return func() (all [][]byte) {
+		for i, member := range others {
+			answer, isLate := pending[i]()
+			if isLate {
+				answer, _ = h.answerFor(member, question)
+			}
+			if len(answer) > 0 {
+				all = append(all, answer)
+			}
+		}
+		return all
 	}
-	question := broadcast.Message(op, channel)
-	remote, ok := h.counts.get(string(question))
-	if !ok {
-		remote = broadcast.Sum(h.peers.Broadcast(question)())
-		h.counts.put(string(question), remote)
+}
+
+// CountsAllNodes reports whether a publisher's reply includes the subscriptions of other nodes. In Redis
+// Cluster it does not, but there the subscribers of a shard channel move with its slot, and here they stay.
+func CountsAllNodes(kind output.ChannelKind, view topology.View) bool {
+	return view == topology.PlainView || kind == output.ShardChannel
+}
+
+// CountReceivers returns what a publisher on a channel would be answered now. It asks only the members
+// that the directory lacks, whose patterns then do not count.
+func (h *Hub) CountReceivers(kind output.ChannelKind, channel []byte, view topology.View) (n int64) {
+	for _, found := range h.find(kind, channel) {
+		n += int64(len(found.out))
 	}
-	return local + remote
+	if !CountsAllNodes(kind, view) {
+		return n
+	}
+	publish, count := opsOf(kind)
+	question := broadcast.Message(publish, channel, nil)
+	var answers [][]byte
+	var pending []broadcast.Answer
+	for _, member := range h.peers.Others() {
+		if !h.peers.Reaches(member) {
+			continue
+		}
+		if answer, ok := h.answerFor(member, question); ok {
+			answers = append(answers, answer)
+		} else {
+			pending = append(pending, h.peers.Send(member, broadcast.Message(count, channel), nil))
+		}
+	}
+	for _, await := range pending {
+		answer, _ := await()
+		answers = append(answers, answer)
+	}
+	return n + broadcast.Sum(answers)
 }
 
 // Respond implements [broadcast.Responder]: it delivers a message that was published on another
 // node, or answers a question about this node's subscriptions.
-func (h *Hub) Respond(op broadcast.Op, parts [][]byte) (answer []byte) {
+func (h *Hub) Respond(op broadcast.Op, parts [][]byte) []byte { return respond(h, op, parts) }
+
+// subscriptions are those of one node: its hub, or its listing in the directory.
+type subscriptions interface {
+	publishLocally(kind output.ChannelKind, channel, message []byte) int64
+	names(kind output.ChannelKind) []string
+	count(kind output.ChannelKind, name []byte) int
+}
+
+func respond(s subscriptions, op broadcast.Op, parts [][]byte) (answer []byte) {
 	switch op {
 	case broadcast.Publish, broadcast.ShardPublish:
 		if len(parts) == 2 {
-			answer = broadcast.AppendNumber(nil, h.publishLocally(kindOf(op), parts[0], parts[1]))
+			answer = broadcast.AppendNumber(nil, s.publishLocally(kindOf(op), parts[0], parts[1]))
 		}
 	case broadcast.Channels, broadcast.ShardChannels, broadcast.Patterns:
-		for _, name := range h.names(kindOf(op)) {
+		for _, name := range s.names(kindOf(op)) {
 			if len(parts) == 0 || command.Glob(parts[0], []byte(name)) {
 				answer = broadcast.AppendParts(answer, []byte(name))
 			}
 		}
 	case broadcast.Subscribers, broadcast.ShardSubscribers:
 		for _, channel := range parts {
-			answer = broadcast.AppendNumber(answer, int64(h.count(kindOf(op), channel)))
+			answer = broadcast.AppendNumber(answer, int64(s.count(kindOf(op), channel)))
 		}
 	}
 	return answer
+}
+
+// opsOf returns the operations that publish on a kind of channels, and that count their subscribers.
+func opsOf(kind output.ChannelKind) (publish, count broadcast.Op) {
+	if kind == output.ShardChannel {
+		return broadcast.ShardPublish, broadcast.ShardSubscribers
+	}
+	return broadcast.Publish, broadcast.Subscribers
 }
 
 // kindOf returns the kind of channels that a message is about.

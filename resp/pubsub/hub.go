@@ -16,9 +16,11 @@ import (
 // delivered after the lock is released, so a subscriber may have unsubscribed meanwhile: its
 // outbox then ignores the message.
 type Hub struct {
-	peers  broadcast.Peers
-	counts countCache
-	events atomic.Int32 // subscriptions that may match keyspace notifications
+	peers        broadcast.Peers
+	directory    directory
+	advertiser   advertiser
+	listingBytes atomic.Int64 // what the subscriptions take in a directory
+	events       atomic.Int32 // subscriptions that may match keyspace notifications
 
 	mu sync.RWMutex
 	by [output.ChannelKinds]map[string][]Subscriber // the slices are replaced, never changed
@@ -31,9 +33,12 @@ type Subscriber struct {
 }
 
 // NewHub returns a hub without subscribers.
-func NewHub(peers broadcast.Peers) *Hub { return &Hub{peers: peers} }
+func NewHub(peers broadcast.Peers) *Hub {
+	return &Hub{peers: peers, directory: directory{members: map[string]*listing{}}, advertiser: advertiser{streams: map[string]*stream{}}}
+}
 
 // Subscribe subscribes a client to a channel or pattern, and reports whether the subscription is new.
+// [Hub.Advertise] has to follow.
 func (h *Hub) Subscribe(s Subscriber, kind output.ChannelKind, name string) bool {
 	isNew := s.Out.Subscribe(kind, name)
 	if isNew {
@@ -42,19 +47,22 @@ func (h *Hub) Subscribe(s Subscriber, kind output.ChannelKind, name string) bool
 	return isNew
 }
 
-// Unsubscribe ends a subscription, if the client has it.
+// Unsubscribe ends a subscription, if the client has it. [Hub.Advertise] has to follow.
 func (h *Hub) Unsubscribe(s Subscriber, kind output.ChannelKind, name string) {
 	if s.Out.Unsubscribe(kind, name) {
 		h.remove(kind, name, s)
 	}
 }
 
-// UnsubscribeAll ends all subscriptions of a client.
+// UnsubscribeAll ends all subscriptions of a client, and advertises that without waiting.
 func (h *Hub) UnsubscribeAll(s Subscriber) {
 	for kind := range output.ChannelKinds {
+		var names [][]byte
 		for _, name := range s.Out.Subscriptions(kind) {
 			h.Unsubscribe(s, kind, name)
+			names = append(names, []byte(name))
 		}
+		h.Advertise(kind, names)
 	}
 }
 
@@ -66,6 +74,9 @@ func (h *Hub) add(kind output.ChannelKind, name string, o Subscriber) {
 	}
 	old := h.by[kind][name]
 	h.by[kind][name] = append(old[:len(old):len(old)], o)
+	if len(old) == 0 {
+		h.listingBytes.Add(int64(entryBytes + len(name)))
+	}
 	if MatchesEvents(kind, name) {
 		h.events.Add(1)
 	}
@@ -83,6 +94,7 @@ func (h *Hub) remove(kind output.ChannelKind, name string, o Subscriber) {
 	case at < 0:
 	case len(old) == 1:
 		delete(h.by[kind], name)
+		h.listingBytes.Add(-int64(entryBytes + len(name)))
 	default:
 		h.by[kind][name] = slices.Concat(old[:at], old[at+1:])
 	}

@@ -31,8 +31,7 @@ func (s *Runner) scriptCommands() []dispatch.Command {
 				Keys:    spec.Keys{spec.CountedKeys(2, "RW access update")},
 				Summary: "Run Lua source as a transaction", Cost: spec.Script,
 				MayReplicate: true,
-				Differs: "aborted after a minute; the count of PUBLISH omits patterns, and is up to a second old " +
-					"for other nodes",
+				Differs:      "aborted after a minute",
 			},
 			IsScript: true, Run: s.runCommand,
 		},
@@ -54,8 +53,7 @@ func (s *Runner) scriptCommands() []dispatch.Command {
 				Keys:    spec.Keys{spec.CountedKeys(2, "RW access update")},
 				Summary: "Run a stored script by its SHA-1", Cost: spec.Script,
 				MayReplicate: true,
-				Differs: "aborted after a minute; the count of PUBLISH omits patterns, and is up to a second old " +
-					"for other nodes",
+				Differs:      "aborted after a minute",
 			},
 			IsScript: true, Run: s.runCommand,
 		},

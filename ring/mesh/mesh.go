@@ -93,49 +93,6 @@ func (m *Mesh) Ask(ctx context.Context, names []string, kind uint8, question []b
 	return found
 }
 
-// broadcastTimeout bounds the wait for replies to a broadcast. A member that is silent for
-// longer is soon marked down, and then is not waited for at all.
-const broadcastTimeout = 100 * time.Millisecond
-
-// Broadcast sends a message to the site's other members, at most once. The result waits for the
-// replies of the members that are up and in service, and returns them.
-func (m *Mesh) Broadcast(message []byte) (answers func() [][]byte) {
-	v := m.View()
-	if v.Ring == nil {
-		return func() [][]byte { return nil }
-	}
-	members := v.Ring.Members()
-	came, waiting := make(chan []byte, len(members)), 0
-	until := time.Now().Add(broadcastTimeout)
-	for i := range members {
-		name := members[i].Name
-		if name == m.Self {
-			continue
-		}
-		up := m.Up(v, name) && m.Outliers.State(name) == outlier.InService
-		if up {
-			waiting++
-		}
-		m.Peers.Call(name, peer.Foreground, peer.KindBroadcast, message, until, func(r peer.Reply) {
-			switch {
-			case !up:
-			case r.Err != nil:
-				came <- nil
-			default:
-				came <- bytes.Clone(r.Body)
-			}
-		})
-	}
-	return func() (all [][]byte) {
-		for ; waiting > 0; waiting-- {
-			if answer := <-came; len(answer) > 0 {
-				all = append(all, answer)
-			}
-		}
-		return all
-	}
-}
-
 // tellTimeout bounds the wait for the replies that TellOtherSites ignores.
 const tellTimeout = 2 * time.Second
 

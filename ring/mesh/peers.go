@@ -38,6 +38,14 @@ func (l *Peers) MayBePaused(name string) bool {
 	return p != nil && p.MayBePaused(name)
 }
 
+// Connection is [peer.Peers.Connection].
+func (l *Peers) Connection(name string, v peer.Version) int64 {
+	if p := l.now.Load(); p != nil {
+		return p.Connection(name, v)
+	}
+	return 0
+}
+
 // ContactEpoch is [peer.Peers.ContactEpoch].
 func (l *Peers) ContactEpoch() int64 {
 	if p := l.now.Load(); p != nil {

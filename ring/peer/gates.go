@@ -9,4 +9,5 @@ const (
 	VersionHealth     Version = 8 // readiness in KindHealth instead of KindHeartbeat, and idle connections that take turns at pings
 	VersionDelegation Version = 8 // KindDelegate
 	VersionOrder      Version = 8 // the fence of a forwarded SET, and the ages of keys in the answers of a slot's leader
+	VersionDirectory  Version = 8 // the subscriptions that a node advertises in KindBroadcast
 )

@@ -89,10 +89,6 @@ func (s *subscriber) has(n int, publishers ...string) error {
 	return nil
 }
 
-// countsWithin is how long a PUBLISH waits for the counts of other nodes. An answer that took
-// this long may lack some of them.
-const countsWithin = 100 * time.Millisecond
-
 // publish publishes the numbers from..to at all nodes concurrently, and returns the longest
 // latency. Each message must reach at least the given number of receivers.
 func publish(t *testing.T, nodes []*server, from, to, receivers int) (longest time.Duration) {
@@ -112,7 +108,7 @@ func publish(t *testing.T, nodes []*server, from, to, receivers int) (longest ti
 				mu.Lock()
 				longest = max(longest, took)
 				mu.Unlock()
-				if err != nil || n < int64(receivers) && took < countsWithin {
+				if err != nil || n < int64(receivers) {
 					t.Errorf("%s: PUBLISH number %d reached %d, %v; there are %d subscriptions", s.name, i, n, err, receivers)
 					return
 				}
@@ -232,7 +228,7 @@ func TestSlowSubscriber(t *testing.T) {
 		}
 		received <- nil
 	}()
-	both := false // whether both were counted: a node that answers late is not
+	both := false // whether both were counted
 	for i := range messages {
 		began := time.Now()
 		n := c.n(1).do("PUBLISH", "news", payload).(int64)
@@ -287,16 +283,8 @@ func TestShardChannels(t *testing.T) {
 				t.Fatalf("SSUBSCRIBE %s: %v", channel, err)
 			}
 		}
-		leader, err := rdb.MasterForKey(ctx, channel)
-		if err != nil {
-			t.Fatal(err)
-		}
-		there := int64(1) // subscribers at the node that it is published at
-		if leader.Options().Addr == c.n(1+i%3).clusterAddr() {
-			there = 2
-		}
 		n, err := rdb.SPublish(ctx, channel, "aware").Result()
-		want(t, "SPUBLISH by a client that knows the cluster", there, n, err)
+		want(t, "SPUBLISH by a client that knows the cluster", 2, n, err)
 		n, err = c.n(1+(i+1)%3).rdb().SPublish(ctx, channel, "plain").Result()
 		want(t, "SPUBLISH by one that does not", 2, n, err)
 		for _, sub := range []*redis.PubSub{aware, plain} {

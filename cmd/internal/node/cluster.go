@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/resp/broadcast"
 	"github.com/dynaring/dynaring/resp/script/scriptstore"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
@@ -76,7 +77,16 @@ func (c cluster) Slots() *topology.SlotTable { return c.n.slots.Table() }
 func (c cluster) Upgraded(v peer.Version) bool { return c.n.gate.Upgraded(v) }
 func (c cluster) Require(v peer.Version)       { c.n.gate.Require(v) }
 
-func (c cluster) Broadcast(message []byte) func() [][]byte { return c.n.mesh.Broadcast(message) }
+func (c cluster) Others() []string           { return c.n.mesh.Others(c.n.mesh.View().Ring) }
+func (c cluster) Reaches(member string) bool { return c.n.mesh.Reaches(member) }
+
+func (c cluster) Send(member string, message []byte, lost func()) broadcast.Answer {
+	return c.n.mesh.Send(member, message, lost)
+}
+
+func (c cluster) Connection(member string) int64 {
+	return c.n.mesh.Peers.Connection(member, peer.VersionDirectory)
+}
 
 func (c cluster) ScriptStore(k scriptstore.Kind) *scriptstore.Store { return c.n.scripts.Current(k) }
 func (c cluster) StoreScripts(k scriptstore.Kind, items ...scriptstore.Item) error {

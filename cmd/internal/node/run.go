@@ -50,6 +50,7 @@ func (n *Node) runParts(ctx context.Context) (err error) {
 	s.start("sites", n.runSites)
 	s.start("coordinator", n.coordinator.Run)
 	s.start("change feed", n.feed.Run)
+	s.start("subscriptions", n.resp.Hub.Run)
 	s.start("active expiry", n.runActiveExpiry)
 	s.start("access tracking", n.access.Run)
 	s.start("eviction", n.runEvictor)

@@ -1,0 +1,53 @@
+package mesh
+
+import (
+	"bytes"
+	"errors"
+	"time"
+
+	"github.com/dynaring/dynaring/ring/outlier"
+	"github.com/dynaring/dynaring/ring/peer"
+)
+
+// broadcastWait bounds the wait for the reply to a broadcast. The call's deadline is later, because a
+// call that times out makes a silent peer suspect before its time.
+const broadcastWait = 100 * time.Millisecond
+
+// Send sends a message of the Redis server to a member, at most once. It calls lost, unless that is nil,
+// if the message is refused or its connection ends. The result may be called once, and waits for the reply
+// if the member is up and in service. isLate means that there is no reply yet, but that the member is expected to
+// get the message.
+func (m *Mesh) Send(to string, message []byte, lost func()) (await func() (answer []byte, isLate bool)) {
+	sent, came := time.Now(), make(chan []byte, 1)
+	isAwaited := m.Up(m.View(), to) && m.Outliers.State(to) == outlier.InService
+	m.Peers.Call(to, peer.Foreground, peer.KindBroadcast, message, sent.Add(AskTimeout), func(r peer.Reply) {
+		switch {
+		case r.Err == nil:
+			came <- bytes.Clone(r.Body)
+		case !errors.Is(r.Err, peer.ErrTimeout): // after a timeout it is still on its way
+			if came <- nil; lost != nil {
+				lost()
+			}
+		}
+	})
+	return func() ([]byte, bool) {
+		if len(came) > 0 {
+			return <-came, false
+		}
+		if isAwaited {
+			timer := time.NewTimer(broadcastWait - time.Since(sent))
+			defer timer.Stop()
+			select {
+			case answer := <-came:
+				return answer, false
+			case <-timer.C:
+			}
+		}
+		return nil, m.Reaches(to)
+	}
+}
+
+// Reaches reports whether a member is expected to get what is sent now, if only after a pause.
+func (m *Mesh) Reaches(name string) bool {
+	return m.Peers.Up(name) || m.Peers.MayBePaused(name) || m.Peers.Up(name) // the pause may just have ended
+}
