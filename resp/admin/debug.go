@@ -28,7 +28,7 @@ func (a *Admin) debug(c *dispatch.Caller, args [][]byte) any {
 	switch {
 	case len(rest) == 0 && what == "HELP":
 		return debugHelp
-	case len(rest) == 0 && what == "CHANGE-REPL-ID", len(rest) == 1 && what == "SET-ACTIVE-EXPIRE":
+	case len(rest) == 0 && what == "CHANGE-REPL-ID", len(rest) == 1 && (what == "SET-ACTIVE-EXPIRE" || what == "PAUSE-CRON"):
 		return proto.OK // they have no effect in dynaring
 	case len(rest) != 1:
 	case what == "SLEEP":
@@ -108,6 +108,8 @@ var debugHelp = []proto.Simple{
 	"    Put <text> in this node's log.",
 	"OBJECT <key>",
 	"    Describe a string as Redis would store it.",
+	"PAUSE-CRON (0 | 1)",
+	"    No effect: background work goes on.",
 	"PROTOCOL (string | integer | double | bignum | null | array | set | map | attrib | push | verbatim | true | false)",
 	"    Send a sample of that RESP type.",
 	"SET-ACTIVE-EXPIRE (0 | 1)",

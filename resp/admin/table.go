@@ -557,7 +557,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Flags: "admin noscript loading stale", System: true,
 				Summary: "Aids for testing clients", Cost: spec.Local,
 				Differs: "only from the same machine, and only SLEEP (this connection), OBJECT, ERROR, LOG, " +
-					"PROTOCOL, SET-ACTIVE-EXPIRE and CHANGE-REPL-ID (no effect)",
+					"PROTOCOL, and without effect SET-ACTIVE-EXPIRE, PAUSE-CRON and CHANGE-REPL-ID",
 			},
 			Run: a.debug,
 		},
