@@ -237,3 +237,21 @@ func TestOwnInvalidationComesWithTheReply(t *testing.T) {
 		})
 	}
 }
+
+// After a gap in the change feed, a client is told by name of each key that it may still hold.
+func TestGapNamesCachedKeys(t *testing.T) {
+	for _, mode := range []string{"", "NOLOOP", "OPTOUT", "BCAST", "BCAST PREFIX k"} {
+		t.Run(mode, func(t *testing.T) {
+			blocked(t, func(t *testing.T, n *fakeNode, a, _ *talker) {
+				a.say("HELLO 3", "CLIENT TRACKING ON "+mode, "MGET k1 k2")
+				n.server.HandleChanges(changeOf("k1", 0))
+				n.server.Tracker.InvalidateCached()
+				a.hears(">2 $10 invalidate *1 $2 k1", ">2 $10 invalidate *1 $2 k2")
+				if strings.HasPrefix(mode, "BCAST") {
+					a.hears(">2 $10 invalidate _")
+				}
+				a.asks("PING", "+PONG")
+			})
+		})
+	}
+}

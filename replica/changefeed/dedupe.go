@@ -143,6 +143,8 @@ func (d *deduper) addVote(s *state, key wire.Key, v vote) {
 	switch {
 	case s.phase == overdue:
 		d.announce(key, 0)
+	case complete && v.source == wire.Expiry:
+		d.announced = append(d.announced, wire.Change{Key: key, Source: wire.Expiry})
 	case complete:
 		d.announce(key, d.author(s))
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -47,6 +48,8 @@ type Options struct {
 	// Deliver is called with the changes and events of all nodes, this one included: once per
 	// change, if nothing fails. It must not block, call the Feed, or retain its argument.
 	Deliver func(*wire.ChangeBatch)
+	// OnGap is called by Run after changes may have been missed. It may take its time.
+	OnGap func()
 	// Wants returns the subscription that this node's clients need now.
 	Wants func() wire.Subscription
 }
@@ -57,6 +60,7 @@ type Feed struct {
 	opts  Options
 	inbox *inbox
 	reads readLog
+	gap   chan struct{} // capacity 1; a token means that OnGap is due
 
 	events       atomic.Uint32
 	subscribers  atomic.Pointer[[]*subscriber]     // copy-on-write
@@ -80,7 +84,7 @@ var noAck = wire.SubscriptionAck{Strict: true}
 
 // New returns a Feed. Its subscriptions are renewed only while Run runs.
 func New(o Options) *Feed {
-	f := &Feed{opts: o, acks: map[string]memberAck{}, subscribing: make(chan struct{}, 1)}
+	f := &Feed{opts: o, acks: map[string]memberAck{}, subscribing: make(chan struct{}, 1), gap: make(chan struct{}, 1)}
 	f.inbox = newInbox(o.Deliver, o.Owners, o.Now, func(name string) bool { return name == o.Self || o.Peers.Up(name) })
 	f.reads.start = time.Now()
 	f.subscribers.Store(new([]*subscriber))
@@ -111,9 +115,10 @@ func (f *Feed) isSubscribed(wanted wire.Subscription) bool {
 // subscribers.
 func (f *Feed) Run(ctx context.Context) error {
 	defer f.opts.SetHook(nil)
-	var timeouts sync.WaitGroup
-	defer timeouts.Wait()
-	timeouts.Go(func() { f.inbox.run(ctx) })
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	workers.Go(func() { f.inbox.run(ctx) })
+	workers.Go(func() { f.announceGaps(ctx) })
 	ticker := time.NewTicker(heartbeat)
 	defer ticker.Stop()
 	for idle := 0; ; {
@@ -133,6 +138,19 @@ func (f *Feed) Run(ctx context.Context) error {
 			f.renewSubscription(idle < idleHeartbeats)
 		}
 		<-f.subscribing
+	}
+}
+
+// announceGaps calls OnGap until ctx ends. To invalidate a million keys must delay neither the
+// heartbeat nor a member's replies.
+func (f *Feed) announceGaps(ctx context.Context) {
+	for {
+		select {
+		case <-f.gap:
+			f.opts.OnGap()
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
@@ -199,7 +217,7 @@ func (f *Feed) recordAck(name string, ack memberAck, relied bool) {
 	if ack.Number != was.Number || was.Strict && !ack.Strict {
 		f.inbox.reset()
 		if relied {
-			f.opts.Deliver(&wire.ChangeBatch{All: wire.AllClients})
+			wakeup.Signal(f.gap)
 		}
 	}
 }

@@ -100,6 +100,13 @@ func (o *Outbox) EndPushes() {
 	o.mu.ending, o.mu.behind = true, nil
 }
 
+// RefusesPushes reports whether the connection is ending. Any goroutine may call it.
+func (o *Outbox) RefusesPushes() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.mu.ending || o.mu.broken
+}
+
 // SetProtocol sets the protocol of later pushes.
 func (o *Outbox) SetProtocol(protocol int) {
 	o.mu.Lock()

@@ -19,6 +19,8 @@ type Client struct {
 	broken  bool          // the client that was to get the invalidations has gone
 	batch   atomic.Uint64 // the number of the current or next batch of commands; it changes under mu
 	current batchState
+
+	prefixReads map[string]bool // see prefix_reads.go
 }
 
 // NewClient returns a client whose tracking is off.

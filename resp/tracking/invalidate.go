@@ -15,14 +15,15 @@ import (
 //
 //   - for another client's write at once, if the client may have cached the key;
 //   - also after the replies if the current batch reads the key, as a reply may have the old
-//     value;
+//     value; for an expiry, which no writer waits for, only then;
 //   - for its own write in one write with the replies, as in Redis, or ahead of those that are sent early,
 //     and under NOLOOP not at all.
 
 // invalidation is one message: keys that the client has to drop from its cache.
 type invalidation struct {
-	keys   []string // nil: all
-	prefix *string  // that the keys have, in broadcast mode; nil: the client has read them
+	keys    []string // nil: all
+	prefix  *string  // that the keys have, in broadcast mode; nil: the client has read them
+	expired bool     // the keys have expired, and nobody has written them
 }
 
 // InvalidateChanges invalidates the keys that a batch from the change feed names. It never
@@ -34,7 +35,7 @@ func (t *Tracker) InvalidateChanges(n *wire.ChangeBatch) {
 	for i := range n.Changes {
 		change := &n.Changes[i]
 		if readers := t.table.TakeReaders(change.Key.Key); readers != nil {
-			t.invalidateKey(string(change.Key.Key), readers, change.By)
+			t.invalidateKey(change, readers)
 		}
 	}
 	has := func(prefix string) bool {
@@ -66,23 +67,42 @@ func (t *Tracker) InvalidateAll(who wire.ClientSet, by uint64) {
 	}
 }
 
-// invalidateEvicted invalidates the keys that were evicted from the table.
-func (t *Tracker) invalidateEvicted(all []evictedKey) {
-	for _, gone := range all {
-		t.invalidateKey(gone.Key, gone.Readers, 0)
+// InvalidateCached invalidates all that clients may have cached, because changes may have been missed. It
+// names the keys, each in a message of its own: some libraries ignore an invalidation of all keys, and
+// Redis sends no other kind in the default mode. A client in broadcast mode may have read keys through
+// other connections, so it then gets the invalidation of all keys too.
+func (t *Tracker) InvalidateCached() {
+	for _, name := range t.table.Keys() {
+		key := []byte(name)
+		t.invalidateKey(&wire.Change{Key: wire.Key{Key: key}}, t.table.TakeReaders(key))
+	}
+	for _, c := range t.opts.Clients() {
+		if mode := c.Mode(); mode != nil && mode.Broadcast {
+			for _, key := range c.listPrefixReads() {
+				t.invalidate(c, invalidation{keys: []string{key}}, 0, nil)
+			}
+			t.invalidate(c, invalidation{}, 0, nil)
+		}
 	}
 }
 
-// invalidateKey invalidates a key for the clients that may have read it. by is the writer id of
-// the change.
-func (t *Tracker) invalidateKey(key string, readers []reader, by uint64) {
+// invalidateEvicted invalidates the keys that were evicted from the table.
+func (t *Tracker) invalidateEvicted(all []evictedKey) {
+	for _, gone := range all {
+		t.invalidateKey(&wire.Change{Key: wire.Key{Key: []byte(gone.Key)}}, gone.Readers)
+	}
+}
+
+// invalidateKey invalidates a key for the clients that may have read it.
+func (t *Tracker) invalidateKey(change *wire.Change, readers []reader) {
+	m := invalidation{keys: []string{string(change.Key.Key)}, expired: change.Source == wire.Expiry}
 	for _, r := range readers {
 		c := t.opts.Client(r.Client)
 		if c == nil {
 			continue
 		}
-		if mode := c.Mode(); mode != nil && !mode.Broadcast && t.invalidate(c, invalidation{keys: []string{key}}, by, &r) {
-			t.table.Add([]byte(key), r, 0) // the read may come after the write: keep tracking the key
+		if mode := c.Mode(); mode != nil && !mode.Broadcast && t.invalidate(c, m, change.By, &r) {
+			t.table.Add(change.Key.Key, r, 0) // the read may come after the write: keep tracking the key
 		}
 	}
 }
@@ -90,21 +110,26 @@ func (t *Tracker) invalidateKey(key string, readers []reader, by uint64) {
 // invalidatePrefix sends a client in broadcast mode the changed keys that have a prefix.
 func (t *Tracker) invalidatePrefix(c *Client, prefix string, changes []wire.Change) {
 	self := t.WriterID(c)
-	var own, others []string
+	var own, others, expired []string
 	for i := range changes {
 		switch ch := &changes[i]; {
 		case ch.By == wire.ByFlush || !bytes.HasPrefix(ch.Key.Key, []byte(prefix)):
+		case ch.Source == wire.Expiry:
+			expired = append(expired, string(ch.Key.Key))
 		case ch.By == self:
 			own = append(own, string(ch.Key.Key))
 		default:
 			others = append(others, string(ch.Key.Key))
 		}
 	}
+	if expired != nil {
+		t.invalidate(c, invalidation{keys: expired, prefix: &prefix, expired: true}, 0, nil)
+	}
 	if others != nil {
-		t.invalidate(c, invalidation{others, &prefix}, 0, nil)
+		t.invalidate(c, invalidation{keys: others, prefix: &prefix}, 0, nil)
 	}
 	if own != nil {
-		t.invalidate(c, invalidation{own, &prefix}, self, nil)
+		t.invalidate(c, invalidation{keys: own, prefix: &prefix}, self, nil)
 	}
 }
 
@@ -122,10 +147,13 @@ func (t *Tracker) invalidate(c *Client, m invalidation, by uint64, read *reader)
 		if skipped = isReading; skipped {
 			batch.skipped.add(reading)
 		}
-	case own, batch.holdAll, isReading && read != nil && read.Since == c.batch.Load() && !batch.replied: // it cannot have cached the key yet
+	case own, batch.holdAll, m.expired && len(reading.keys) == len(m.keys),
+		isReading && read != nil && read.Since == c.batch.Load() && !batch.replied: // it cannot have cached the key yet
+		t.forgetPrefixReads(c, m.keys)
 		batch.deferred.add(m)
 		batch.wrote = batch.wrote || own
 	default:
+		t.forgetPrefixReads(c, m.keys)
 		if now = true; isReading {
 			batch.deferred.add(reading)
 		}
@@ -179,7 +207,7 @@ func (q *invalidations) add(m invalidation) {
 			}
 			q.byPrefix[*m.prefix] = len(q.all)
 		}
-		q.all = append(q.all, invalidation{[]string{key}, m.prefix})
+		q.all = append(q.all, invalidation{keys: []string{key}, prefix: m.prefix})
 	}
 }
 
@@ -187,7 +215,7 @@ func (q *invalidations) add(m invalidation) {
 func (t *Tracker) send(c *Client, mode *Mode, m invalidation) {
 	to := c
 	if mode.Redirect != 0 {
-		if to = t.opts.Client(mode.Redirect); to == nil {
+		if to = t.opts.Client(mode.Redirect); to == nil || to.out.RefusesPushes() {
 			c.mu.Lock()
 			c.broken = true
 			c.mu.Unlock()

@@ -1,6 +1,7 @@
 package tracking
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -84,6 +85,13 @@ func (t *table) TakeReaders(key []byte) []reader {
 func (t *table) deleteKey(key string) {
 	t.items -= len(t.keys[key])
 	delete(t.keys, key)
+}
+
+// Keys returns all keys, in no order.
+func (t *table) Keys() []string {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return slices.AppendSeq(make([]string, 0, len(t.keys)), maps.Keys(t.keys))
 }
 
 // Clear removes all keys, but no prefix.

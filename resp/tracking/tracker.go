@@ -20,10 +20,11 @@ type Options struct {
 // Tracker records which keys the clients of a server may cache, and invalidates those keys when
 // they change. A key is recorded before it is read, so no change after the read is missed.
 type Tracker struct {
-	opts       Options
-	table      table
-	clients    atomic.Int64 // whose tracking is on
-	writerBase uint64       // random, so that the writer ids of different nodes differ
+	opts        Options
+	table       table
+	clients     atomic.Int64 // whose tracking is on
+	prefixReads atomic.Int64 // the keys in Client.prefixReads of all clients
+	writerBase  uint64       // random, so that the writer ids of different nodes differ
 }
 
 // New returns a tracker without clients.
@@ -58,7 +59,8 @@ func (t *Tracker) Enable(c *Client, mode *Mode) {
 func (t *Tracker) Disable(c *Client) {
 	c.mu.Lock()
 	old := c.mode
-	c.mode, c.broken = nil, false
+	t.prefixReads.Add(-int64(len(c.prefixReads)))
+	c.mode, c.broken, c.prefixReads = nil, false, nil
 	c.mu.Unlock()
 	if old == nil {
 		return
@@ -87,7 +89,11 @@ func (t *Tracker) RecordReads(c *Client, keys [][]byte, caching bool) {
 	if len(keys) == 0 || mode == nil || mode.OptIn && !caching || mode.OptOut && caching {
 		return
 	}
+	most := t.opts.MaxKeys()
 	c.mu.Lock()
+	if mode.Broadcast {
+		t.recordPrefixReads(c, keys, most)
+	}
 	if c.current.reads == nil {
 		c.current.reads = make(map[string]struct{}, len(keys))
 	}
@@ -98,7 +104,7 @@ func (t *Tracker) RecordReads(c *Client, keys [][]byte, caching bool) {
 	if mode.Broadcast {
 		return
 	}
-	r, most := reader{Client: c.id, Since: c.batch.Load()}, t.opts.MaxKeys()
+	r := reader{Client: c.id, Since: c.batch.Load()}
 	for _, key := range keys {
 		t.invalidateEvicted(t.table.Add(key, r, most))
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // cachingClient is a client that caches what it reads, by CLIENT TRACKING in RESP3. If it loses its node, it forgets
-// everything and connects again.
+// everything and connects again. Like Lettuce, it ignores an invalidation that names no key.
 type cachingClient struct {
 	host *memnet.Host
 	addr func() string
@@ -87,8 +87,6 @@ func (c *cachingClient) serve(conn io.ReadWriter) {
 		if push, ok := reply.([]any); ok && len(push) == 2 && push[0] == "invalidate" {
 			if keys, ok := push[1].([]any); ok {
 				delete(c.cached, keys[0].(string))
-			} else {
-				clear(c.cached)
 			}
 		} else {
 			if n, err := strconv.Atoi(fmt.Sprint(reply)); err == nil {

@@ -280,3 +280,17 @@ func TestOldValueReadAgain(t *testing.T) {
 		}
 	}
 }
+
+// A key that expires while a client's commands read it is invalidated once.
+func TestExpiryDuringRead(t *testing.T) {
+	inCluster(t, threeNodes, func(c *Cluster, _ func(string, ...string) (any, error)) {
+		for _, mode := range []string{"NOLOOP", "BCAST NOLOOP"} {
+			k := newTracker(t, c, "n1", "CLIENT TRACKING ON "+mode, "GET other")
+			k.do("SET k v PX 200")
+			k.do("GET k")
+			k.do("MULTI", "GET k", "DEBUG SLEEP 0.5", "EXEC")
+			time.Sleep(quiet)
+			k.was(mode, "k")
+		}
+	})
+}
