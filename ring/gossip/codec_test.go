@@ -33,6 +33,9 @@ func drawMeta(t *rapid.T) Meta {
 	for _, a := range append(optional[:], replica[:]...) {
 		*a = addr.Draw(t, "optional addr")
 	}
+	if m.Cluster != 0 && rapid.Bool().Draw(t, "replica ports") {
+		m.ClusterReplicas, m.TLSClusterReplicas = rapid.Make[Ports]().Draw(t, "ports"), rapid.Make[Ports]().Draw(t, "TLS ports")
+	}
 	return m
 }
 

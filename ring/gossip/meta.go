@@ -28,6 +28,10 @@ type Meta struct {
 	SentinelAddr, TLSSentinelAddr string
 	ReplicaAddr, TLSReplicaAddr   string
 
+	// The replica ports of the cluster view, at the hosts of ClusterAddr and TLSClusterAddr. They are
+	// left out while the node is joining, and if they do not fit.
+	ClusterReplicas, TLSClusterReplicas Ports
+
 	// Oldest and Newest are the versions of the protocol between nodes that it
 	// speaks.
 	Oldest, Newest uint8
@@ -37,6 +41,9 @@ type Meta struct {
 	// WantedSite is its --site while it is joining; set by this package. It is left out if it does not fit.
 	WantedSite string
 }
+
+// Ports is a short list of ports, filled up with zeros.
+type Ports [4]uint16
 
 // MainAddr returns the address by which a node is known: that of its plain view, over TLS if it has
 // no other.
@@ -51,7 +58,8 @@ var ErrBadMeta = errors.New("bad node metadata")
 // A Meta's encoding. s is a uvarint length and that many bytes.
 //
 //	[format 1][actor 8B LE][cluster 8B LE][s name][s version]
-//	[u hosts][s host]…  [address]×5  [oldest 1B][newest 1B][start 8B LE]  [address]×4  [address]×2  [s wanted site, if cluster is 0]
+//	[u hosts][s host]…  [address]×5  [oldest 1B][newest 1B][start 8B LE]  [address]×4  [address]×2
+//	[s wanted site] if cluster is 0, else [port 2B BE]×8 unless all are 0
 //	address  [0]                       none
 //	         [1][s text]               not host:port
 //	         [2+i][port 2B BE]         the i-th host
@@ -111,6 +119,9 @@ func (m Meta) Encode() ([]byte, error) {
 	}
 	if with := codec.AppendBytes(dst, m.WantedSite); m.Cluster == 0 && len(with) <= MaxMeta {
 		return with, nil
+	}
+	if ports := [2]Ports{m.ClusterReplicas, m.TLSClusterReplicas}; m.Cluster != 0 && ports != [2]Ports{} && len(dst)+binary.Size(ports) <= MaxMeta {
+		return binary.Append(dst, binary.BigEndian, ports)
 	}
 	return dst, nil
 }
@@ -184,6 +195,10 @@ func DecodeMeta(b []byte) (Meta, error) {
 	}
 	if len(d.Rest) > 0 && m.Cluster == 0 {
 		m.WantedSite = d.string()
+	}
+	var ports [2]Ports
+	if _, err := binary.Decode(d.Rest, binary.BigEndian, &ports); err == nil && m.Cluster != 0 {
+		m.ClusterReplicas, m.TLSClusterReplicas = ports[0], ports[1]
 	}
 	if d.Bad {
 		return Meta{}, fmt.Errorf("%w: damaged", ErrBadMeta)
