@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/dynaring/dynaring/resp/broadcast"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -45,7 +47,8 @@ func parseTable(t *testing.T, text string) *topology.SlotTable {
 	for line := range strings.Lines(text) {
 		w := strings.Fields(line)
 		if i := len(nodes); !strings.Contains(w[0], "-") {
-			n := topology.SlotNode{Name: w[0], ID: fmt.Sprintf("%040x", i+1), Up: w[2] == "up", Epoch: i + 1}
+			n := topology.SlotNode{Name: w[0], Up: w[2] == "up", Epoch: i + 1}
+			n.ID = fmt.Sprintf("%040x", i+1)
 			if w[1] != "unknown" {
 				host, port, _ := strings.Cut(w[1], ":")
 				n.Host, n.PeerPort = host, 17000+i
@@ -53,11 +56,12 @@ func parseTable(t *testing.T, text string) *topology.SlotTable {
 					t.Fatal(err)
 				}
 				n.PlainPort = n.Port
+				n.ReplicaPorts = []topology.Endpoint{{ID: "f" + n.ID[1:], Host: host, Port: 20001, PlainPort: 20001}}
 			}
 			place[w[0]], nodes = i, append(nodes, n)
 			continue
 		}
-		r := topology.SlotRange{}
+		r := topology.SlotRange{Leader: place[w[1]]}
 		if _, err := fmt.Sscanf(w[0], "%d-%d", &r.Lo, &r.Hi); err != nil {
 			t.Fatal(err)
 		}
@@ -68,12 +72,55 @@ func parseTable(t *testing.T, text string) *topology.SlotTable {
 				}
 				break
 			}
-			r.Nodes = append(r.Nodes, place[name])
+			r.Outranked = i > 0 && place[name] == 0 || r.Outranked
 		}
 		ranges = append(ranges, r)
 	}
 	if last := ranges[len(ranges)-1].Hi; last != ring.Slots-1 {
 		t.Fatalf("the table ends at slot %d", last)
 	}
-	return topology.NewSlotTable(nodes, 0, ranges)
+	table := topology.NewSlotTable(nodes, 0, ranges)
+	table.AssignReplicas()
+	return table
+}
+
+// An owner redirects only clients whose table is outdated, and only to a leader that will serve them.
+func TestMovedForOutdatedTables(t *testing.T) {
+	n := newFake(t, 1, Options{}).nodes[0]
+	change := func(owners string) {
+		next := parseTable(t, "n1 h1:1 up\nn2 h2:1 up\n0-0 n1\n1-1 n2\n2-16383 "+owners)
+		next.Succeed(n.table, n.time().UnixMilli(), true)
+		n.table = next
+	}
+	n.table, n.tableOf = parseTable(t, "n1 h1:1 up\nn2 h2:1 up\n0-16383 n2 n1"), fmt.Sprint(false)
+	master, replica := n.client(), n.client()
+	master.View, replica.View, replica.ReplicaPort = topology.ClusterView, topology.ClusterView, 1
+	want := func(when string, ss *connState, line, reply string) {
+		t.Helper()
+		if got := string(n.do(ss, words(line))); !strings.HasPrefix(got, reply) {
+			t.Errorf("%s: %s got %q, want %q", when, line, got, reply)
+		}
+	}
+	const moved = "-MOVED 7629 h2:1"
+	want("it has never led the slot", master, "SET k v", "+OK")
+	change("n1")
+	want("another shard", replica, "GET k", "-MOVED 7629 h1:1")
+	change("n2 n1")
+	want("its shard", replica, "SET k v", "+OK")
+	want("other nodes may not know yet", master, "SET k v", "+OK")
+	n.sleep(time.Second)
+	want("handed back", master, "GET k", moved)
+	want("leaderless", master, "DGET k", "*")
+	n.do(master, words("READONLY"))
+	want("READONLY", master, "GET k", "$1")
+	want("READONLY", master, "SET k v", moved)
+	n.do(master, words("READWRITE"))
+	want("READWRITE", master, "GET k", moved)
+
+	n.server.ReceiveBroadcast("n2", broadcast.AppendNumber(broadcast.Message(broadcast.Stopping, []byte(n.table.Nodes[1].ID)), 0))
+	want("the leader stops", master, "SET k v", "+OK")
+	n.table.Nodes[1].Start++
+	want("the leader has restarted", master, "SET k v", moved)
+	change("n2")
+	want("the leader does not outrank it", master, "SET k v", "+OK")
 }

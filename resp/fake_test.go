@@ -530,8 +530,8 @@ func (n *fakeNode) Slots() *topology.SlotTable {
 			self = i
 		}
 		nodes = append(nodes, topology.SlotNode{
-			Name: m.name, ID: fmt.Sprintf("%040x", i+1), Host: "10.0.0.1", Port: 9000 + i, PlainPort: 9000 + i, PeerPort: 16000 + i,
-			Up: !m.down, Epoch: i + 1,
+			Endpoint: topology.Endpoint{ID: fmt.Sprintf("%040x", i+1), Host: "10.0.0.1", Port: 9000 + i, PlainPort: 9000 + i},
+			Name:     m.name, PeerPort: 16000 + i, Up: !m.down, Epoch: i + 1,
 		})
 	}
 	var ranges []topology.SlotRange
@@ -539,7 +539,8 @@ func (n *fakeNode) Slots() *topology.SlotTable {
 		r := topology.SlotRange{Range: ring.Range{Lo: uint16(s), Hi: uint16(s)}}
 		for k := range min(2, len(nodes)) {
 			if i := (s + k) % len(nodes); nodes[i].Up {
-				r.Nodes = append(r.Nodes, i)
+				r.Leader = i
+				break
 			}
 		}
 		ranges = append(ranges, r)
@@ -547,6 +548,8 @@ func (n *fakeNode) Slots() *topology.SlotTable {
 	n.table, n.tableOf = topology.NewSlotTable(nodes, self, ranges), down
 	return n.table
 }
+
+func (n *fakeNode) RecentSlots() *topology.SlotTable { return n.table }
 
 // restart replaces the node's server with one that remembers nothing.
 func (n *fakeNode) restart(t testing.TB) {

@@ -26,13 +26,19 @@ const protectedMode = command.Fault("DENIED Redis is running in protected mode b
 	"or send ACL SETUSER default reset from the loopback interface. " +
 	"3) Start dynaring with --protected-mode no, if you are SURE that it is not publicly accessible from internet.")
 
+// role is what the node is to the clients of a listener.
+type role struct {
+	view      topology.View
+	replicaOf string        // see [Server.ServeAsReplica]
+	port      topology.Port // of the cluster view
+}
+
 // listener accepts or refuses clients, and drains their connections when the server stops.
 type listener struct {
 	net.Listener
-	s         *Server
-	view      topology.View
-	replicaOf string          // see [Server.ServeAsReplica]
-	ctx       context.Context // of the clients' commands: it ends after the drain
+	s *Server
+	role
+	ctx context.Context // of the clients' commands: it ends after the drain
 
 	mu struct {
 		sync.Mutex
@@ -48,8 +54,8 @@ const (
 	acceptPause    = 10 * time.Millisecond  // after a failed accept: there may be too many open files
 )
 
-func newListener(s *Server, ln net.Listener, view topology.View, replicaOf string, work context.Context) *listener {
-	l := &listener{Listener: ln, s: s, view: view, replicaOf: replicaOf, ctx: work}
+func newListener(s *Server, ln net.Listener, as role, work context.Context) *listener {
+	l := &listener{Listener: ln, s: s, role: as, ctx: work}
 	l.mu.conns = make(map[*conn]struct{})
 	l.mu.empty = make(chan struct{})
 	return l
@@ -143,7 +149,7 @@ func (l *listener) addConn(client net.Conn) *conn {
 	c.framer = proto.NewFramer(l.s.Settings().MaxValue)
 	c.framer.NewSpool, c.framer.RequestMemory = l.s.newCommandSpool, l.s.env.RequestMemory
 	c.session = l.s.newSession(client.RemoteAddr().String(), client.LocalAddr().String())
-	c.session.Socket, c.session.View, c.session.ReplicaOf = client, l.view, l.replicaOf
+	c.session.Socket, c.session.View, c.session.ReplicaOf, c.session.ReplicaPort = client, l.view, l.replicaOf, l.port
 	c.session.Drain, c.session.Closer = c.drain, c.in
 	_, c.session.TLS = client.(*tlsconn.Conn)
 	c.session.Out.Attach(client)

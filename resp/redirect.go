@@ -2,17 +2,20 @@ package resp
 
 import (
 	"fmt"
+	"sync"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/broadcast"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // redirect returns the error for a command on the cluster view that this node may not serve:
-// CROSSSLOT if its keys are in several slots, MOVED if the node neither owns nor leads their
-// slot.
+// CROSSSLOT if its keys are in several slots, MOVED if their slot is not in the port's shard.
+// A master port also serves the other slots that its node owns, unless the client's table is outdated.
 func redirect(b *batch, r *dispatch.Command, args [][]byte) error {
 	var slot uint16
 	some := false
@@ -27,8 +30,9 @@ func redirect(b *batch, r *dispatch.Command, args [][]byte) error {
 	if !some {
 		return nil
 	}
-	owns := b.s.Cluster.Owns(slot)
-	if owns && b.ss.KnownSlots == nil {
+	b.ss.SlotsCheckedAt = max(b.ss.SlotsCheckedAt, b.Now-topology.SettleTime)
+	serves := b.ss.ReplicaPort == topology.MasterPort && b.s.Cluster.Owns(slot) && !showsOldTable(b, r, slot)
+	if serves && b.ss.KnownSlots == nil {
 		return nil
 	}
 	t := b.SlotTable()
@@ -36,12 +40,54 @@ func redirect(b *batch, r *dispatch.Command, args [][]byte) error {
 		return nil // the node is loading: the command itself will fail with that error
 	}
 	leader := t.Leader(slot)
-	if owns && slotsOutdated(b.Session, t) {
+	if serves && slotsOutdated(b.Session, t) {
 		leader = &t.Nodes[t.Self]
-	} else if owns || leader == &t.Nodes[t.Self] {
+	} else if serves || leader == &t.Nodes[t.Shard(b.ss.ReplicaPort)] {
 		return nil
 	}
 	return command.Fault(fmt.Sprintf("MOVED %d %s", slot, leader.Addr()))
+}
+
+// showsOldTable reports whether an owner takes a command as a sign of an outdated slot table: it has
+// handed the slot back, and the command is not one that clients send to any owner on purpose. The
+// owner must also be sure that the leader will not send the client back, since clients follow only a
+// few redirections, without a pause.
+func showsOldTable(b *batch, r *dispatch.Command, slot uint16) bool {
+	t := b.s.Cluster.RecentSlots().For(b.ss.TLS)
+	if t == nil || t.HandedBack(slot) == 0 || r.OnKeys != nil && r.OnKeys.Leaderless || b.ss.ReadOnly && r.HasFlag("readonly") {
+		return false
+	}
+	t = b.SlotTable()
+	at := t.HandedBack(slot)
+	return at != 0 && b.Now-at >= topology.SettleTime && !b.s.stops.has(t.Leader(slot))
+}
+
+// stopNotices are the nodes that have announced their stop. Such a node redirects its clients while
+// the others still take it for a leader.
+type stopNotices struct {
+	starts sync.Map // by node ID: the start of the node that ends
+}
+
+// Respond records a notice.
+func (s *stopNotices) Respond(op broadcast.Op, parts [][]byte) []byte {
+	if op == broadcast.Stopping && len(parts) == 2 {
+		s.starts.Store(string(parts[0]), uint64(broadcast.Number(parts[1])))
+	}
+	return nil
+}
+
+func (s *stopNotices) has(n *topology.SlotNode) bool {
+	start, ok := s.starts.Load(n.ID)
+	return ok && start == n.Start
+}
+
+// AnnounceStop asks the other owners to send no more clients here. Call it before this node gives up
+// its slots.
+func (s *Server) AnnounceStop() {
+	if t := s.Cluster.RecentSlots(); t != nil && s.Cluster.Upgraded(peer.VersionShards) {
+		self := &t.Nodes[t.Self]
+		s.Hub.AskOthers(broadcast.AppendNumber(broadcast.Message(broadcast.Stopping, []byte(self.ID)), int64(self.Start)))
+	}
 }
 
 // slotsOutdated reports whether the client has to ask for the slots again, because a node is gone

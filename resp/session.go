@@ -108,7 +108,7 @@ func hello(b *batch, args [][]byte) any {
 	}
 	setProtocol(b, protocol)
 	role := "master"
-	if b.ss.ReplicaOf != "" {
+	if b.ss.AtReplica() {
 		role = "replica"
 	}
 	return proto.Map{

@@ -78,7 +78,7 @@ type Admin struct {
 	config   *config
 	syncs    syncs
 	memory   memoryUse
-	keyspace [topology.ClusterView + 1]keyspaceCount // by view
+	keyspace [topology.ClusterView + 1][1 + topology.MaxReplicaPorts]keyspaceCount // by view and port
 
 	expiredAtReset struct{ keys, fields atomic.Int64 } // the node's counts at the last CONFIG RESETSTAT
 }

@@ -53,7 +53,7 @@ func (a *Admin) infoServer(c *dispatch.Caller) []Field {
 		line("executable", p.Executable),
 		line("config_file", p.ConfigFile),
 		line("io_threads_active", 0),
-	}, a.listeners()...)
+	}, append(zoneFields(c), a.listeners()...)...)
 }
 
 // listeners returns a field for each kind of socket that takes clients.
@@ -249,12 +249,12 @@ func (a *Admin) infoStats(c *dispatch.Caller) []Field {
 var noReplication = strings.Repeat("0", 40)
 
 func (a *Admin) infoReplication(c *dispatch.Caller) []Field {
-	return append(a.roleFields(c),
-		line("connected_slaves", 0),
+	r := replicationOf(c)
+	return append(r.fields(c.SyncedReplicas()),
 		line("master_failover_state", "no-failover"),
 		line("master_replid", a.runID),
 		line("master_replid2", noReplication),
-		line("master_repl_offset", 0),
+		line("master_repl_offset", r.offset),
 		line("second_repl_offset", -1),
 		line("repl_backlog_active", 0),
 		line("repl_backlog_size", a.config.named("repl-backlog-size")),
@@ -316,7 +316,7 @@ func (a *Admin) infoKeyspaceNow(c *dispatch.Caller) []Field {
 
 // lastCount returns how many keys the client sees, from the cache if that is fresh.
 func (a *Admin) lastCount(c *dispatch.Caller) []wire.DBCount {
-	last := &a.keyspace[c.Session.View]
+	last := &a.keyspace[c.Session.View][c.Session.ReplicaPort]
 	k, count := last.begin(a.opts.Now())
 	if !count {
 		return k

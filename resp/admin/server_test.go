@@ -64,10 +64,16 @@ func (n *fakeNode) Sweep(context.Context, route.Quorum, wire.DBs, []ring.Range, 
 
 // Slots returns a table in which this node leads the first quarter of the slots.
 func (n *fakeNode) Slots() *topology.SlotTable {
-	return topology.NewSlotTable([]topology.SlotNode{{Name: "n1", ID: "1"}, {Name: "n2", ID: "2"}}, 0, []topology.SlotRange{
-		{Range: ring.Range{Lo: 0, Hi: ring.Slots/4 - 1}, Nodes: []int{0}}, {Range: ring.Range{Lo: ring.Slots / 4, Hi: ring.Slots - 1}, Nodes: []int{1}},
+	return topology.NewSlotTable([]topology.SlotNode{{Name: "n1"}, {Name: "n2"}}, 0, []topology.SlotRange{
+		{Range: ring.Range{Lo: 0, Hi: ring.Slots/4 - 1}, Leader: 0}, {Range: ring.Range{Lo: ring.Slots / 4, Hi: ring.Slots - 1}, Leader: 1},
 	})
 }
+
+func (n *fakeNode) RecentSlots() *topology.SlotTable { return nil }
+
+func (n *fakeNode) Quorum() (int, int, int) { return 1, 1, 1 }
+
+func (n *fakeNode) Members() int { return 2 }
 
 func (n *fakeNode) Expired() int64 { return 7 }
 

@@ -456,7 +456,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Name: "role", Group: "server", Since: "2.8.12", Arity: 1,
 				Flags: "noscript loading stale fast", ACL: "admin dangerous",
 				Summary: "Name this node's role", Cost: spec.Local,
-				Differs: "master, without replicas; slave at --replica-addr",
+				Differs: "depends on the port: slave at --replica-addr and --cluster-replica-addr, else master",
 			},
 			Run: a.role,
 		},

@@ -1,5 +1,5 @@
 // Package broadcast encodes the messages that one node's Redis server sends to all others:
-// published messages, questions about subscriptions, and requests about scripts.
+// published messages, questions about subscriptions, requests about scripts, and notices of a stop.
 //
 // A message is one byte, the [Op], followed by parts. A part is its length as an unsigned varint,
 // followed by its bytes. An answer has only parts.

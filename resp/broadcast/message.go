@@ -16,6 +16,7 @@ import "encoding/binary"
 //	k   µs                outcome    of killing the scripts that have been running for so long
 //	j   µs                outcome    the same for functions
 //	r                     ms, name, arguments   of the function that has run for the longest time
+//	x   node ID, start               the node is about to redirect its clients, and to stop
 //	l   entries                      replace the sender's subscriptions in the directory
 //	u   entries                      update them
 //	w                                withdraw them
@@ -36,6 +37,7 @@ const (
 	KillScripts      Op = 'k'
 	KillFunctions    Op = 'j'
 	RunningFunction  Op = 'r'
+	Stopping         Op = 'x'
 
 	AllSubscriptions     Op = 'l'
 	ChangedSubscriptions Op = 'u'

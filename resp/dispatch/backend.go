@@ -72,8 +72,10 @@ type Cluster interface {
 	StoreScripts(k scriptstore.Kind, items ...scriptstore.Item) error
 	// Owns reports whether this node is an owner of a slot now.
 	Owns(slot uint16) bool
-	// Slots returns who leads and who owns each slot; nil if that is not known yet.
+	// Slots returns the current slot table; nil if that is not known yet.
 	Slots() *topology.SlotTable
+	// RecentSlots is Slots, but cheap enough for every command. It may lag by a moment.
+	RecentSlots() *topology.SlotTable
 	broadcast.Peers
 }
 

@@ -3,6 +3,7 @@ package dispatch
 import (
 	"context"
 	"errors"
+	"math"
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -113,7 +114,11 @@ func (c *Caller) SeesCluster() bool {
 func (c *Caller) SlotTable() *topology.SlotTable { return c.Server.Cluster.Slots().For(c.Session.TLS) }
 
 // LedSlots returns the slots that commands without a key are about; nil means all.
-func (c *Caller) LedSlots() []ring.Range {
+func (c *Caller) LedSlots() []ring.Range { return c.SlotsSince(math.MaxInt64) }
+
+// SlotsSince is LedSlots for a client whose slot table may date from an earlier time, in Unix ms. It adds the
+// slots that the port has lost since, because the client may not ask their new master.
+func (c *Caller) SlotsSince(since int64) []ring.Range {
 	if c.Session.View == topology.PlainView {
 		return nil
 	}
@@ -121,15 +126,15 @@ func (c *Caller) LedSlots() []ring.Range {
 	if t == nil {
 		return nil
 	}
-	led := t.Led(t.Self)
+	led := t.SlotsSince(c.Session.ReplicaPort, max(since, c.Now-topology.WalkTime))
 	if led == nil {
 		led = []ring.Range{}
 	}
 	return led
 }
 
-// CountKeys counts the keys of a database that the client sees: on the cluster view, those that this
-// node leads.
+// CountKeys counts the keys of a database that the client sees: on the cluster view, those of the
+// port's shard.
 func (c *Caller) CountKeys(ctx context.Context, db uint8) (wire.KeyCount, error) {
 	return c.countKeysAt(ctx, c.Session.R, db)
 }
@@ -161,6 +166,16 @@ func (c *Caller) keyspaceAt(ctx context.Context, r int) (all []wire.DBCount, err
 		all = wire.AddDB(all, wire.DBCount{KeyCount: main})
 	}
 	return all, err
+}
+
+// SyncedReplicas returns how many nodes besides the first have a write of this connection when it is
+// acknowledged.
+func (c *Caller) SyncedReplicas() int {
+	_, _, w := c.Server.Cluster.Quorum()
+	if c.Session.W > 0 {
+		w = c.Session.W
+	}
+	return max(min(w, c.Server.Cluster.Members())-1, 0)
 }
 
 // NewSpool returns an empty array or set for a reply that may be too large for memory.

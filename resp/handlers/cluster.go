@@ -16,6 +16,7 @@ import (
 const (
 	errSlot       = command.Fault("ERR Invalid slot")
 	errSlotNumber = command.Fault("ERR Invalid slot or number of keys")
+	errNoMaster   = command.Fault("ERR The specified node is not a master")
 	// errNoCluster has the text by which client libraries recognize a lone Redis.
 	errNoCluster = command.Fault("ERR This instance has cluster support disabled")
 	// errNoClusterPort takes the place of an address that no client could use.
@@ -43,93 +44,119 @@ func onSlots(run func(c *dispatch.Caller, t *topology.SlotTable, args [][]byte) 
 	}
 }
 
-// clusterSlots answers every range of slots: its bounds, who leads it and who
-// else owns it.
-func clusterSlots(_ *dispatch.Caller, t *topology.SlotTable, _ [][]byte) any {
-	all := make([]any, len(t.Shown()))
-	for i, r := range t.Shown() {
-		shown := []any{int(r.Lo), int(r.Hi)}
-		for _, at := range r.Nodes {
-			n := &t.Nodes[at]
-			if n.Host == "" && at == t.Self {
-				return errNoClusterPort
-			}
-			shown = append(shown, []any{n.Host, n.Port, n.ID, proto.Map{}})
-		}
-		all[i] = shown
+// showingSlots is onSlots for a command from which clients take their slot table.
+func showingSlots(run func(c *dispatch.Caller, t *topology.SlotTable) any) dispatch.Handler {
+	return onSlots(func(c *dispatch.Caller, t *topology.SlotTable, _ [][]byte) any {
+		t.MarkShown()
+		c.Session.SlotsCheckedAt = c.Server.Now().UnixMilli()
+		return run(c, t)
+	})
+}
+
+// shownReplicas returns the replicas of a shard. A client always finds its own port in some shard.
+func shownReplicas(c *dispatch.Caller, t *topology.SlotTable, master int) []topology.Replica {
+	all, port := t.ReplicasOf(master), c.Session.ReplicaPort
+	if master == t.Self && t.Shard(port) == master && t.Own(port) != t.Own(topology.MasterPort) {
+		all = append(all, topology.Replica{Endpoint: t.Own(port), Node: master, Master: master})
 	}
 	return all
 }
 
-// clusterShards answers a shard for every node whose address is known, with the slots that
-// the node serves. The shard's replicas are the nodes that own all slots that it leads.
-func clusterShards(_ *dispatch.Caller, t *topology.SlotTable, _ [][]byte) any {
+// clusterSlots answers every range of slots: its bounds, its master and its replicas.
+func clusterSlots(c *dispatch.Caller, t *topology.SlotTable) any {
+	var all []any
+	lo := 0
+	for i, r := range t.Ranges {
+		if i+1 < len(t.Ranges) && t.Ranges[i+1].Leader == r.Leader {
+			continue
+		}
+		n := &t.Nodes[r.Leader]
+		if n.Host == "" {
+			return errNoClusterPort
+		}
+		shown := []any{lo, int(r.Hi), []any{n.Host, n.Port, n.ID, proto.Map{}}}
+		for _, e := range shownReplicas(c, t, r.Leader) {
+			shown = append(shown, []any{e.Host, e.Port, e.ID, proto.Map{}})
+		}
+		all, lo = append(all, shown), int(r.Hi)+1
+	}
+	return all
+}
+
+// clusterShards answers a shard for every node whose address is known.
+func clusterShards(c *dispatch.Caller, t *topology.SlotTable) any {
 	var shards []any
-	for i := range t.Nodes {
-		if t.Nodes[i].Host == "" {
+	for i, n := range t.Nodes {
+		if n.Host == "" {
 			continue
 		}
 		var led []any
 		for _, r := range t.Served(i) {
 			led = append(led, int(r.Lo), int(r.Hi))
 		}
-		nodes := []any{shardNode(&t.Nodes[i], "master")}
-		for _, f := range t.Followers(i) {
-			nodes = append(nodes, shardNode(&t.Nodes[f], "replica"))
+		replicas := shownReplicas(c, t, i)
+		offset := topology.ReplicationOffset(len(replicas) > 0)
+		nodes := []any{shardNode(&n.Endpoint, "master", offset, n.Up)}
+		for _, r := range replicas {
+			nodes = append(nodes, shardNode(r.Endpoint, "replica", offset, true))
 		}
 		shards = append(shards, proto.Map{"slots", led, "nodes", nodes})
 	}
 	return shards
 }
 
-func shardNode(n *topology.SlotNode, role string) proto.Map {
+func shardNode(e *topology.Endpoint, role string, offset int, up bool) proto.Map {
 	health := "online"
-	if !n.Up {
+	if !up {
 		health = "fail"
 	}
-	node := proto.Map{"id", n.ID}
-	if n.PlainPort != 0 {
-		node = append(node, "port", n.PlainPort)
+	node := proto.Map{"id", e.ID}
+	if e.PlainPort != 0 {
+		node = append(node, "port", e.PlainPort)
 	}
-	if n.TLSPort != 0 {
-		node = append(node, "tls-port", n.TLSPort)
+	if e.TLSPort != 0 {
+		node = append(node, "tls-port", e.TLSPort)
 	}
-	return append(node, "ip", n.Host, "endpoint", n.Host, "role", role, "replication-offset", 0, "health", health)
+	return append(node, "ip", e.Host, "endpoint", e.Host, "role", role, "replication-offset", offset, "health", health)
 }
 
-// clusterNodes answers a line for every member: each is shown as the master of
-// the slots that it serves.
-func clusterNodes(c *dispatch.Caller, t *topology.SlotTable, _ [][]byte) any {
-	var out strings.Builder
+// clusterNodes answers a line for every master and every replica.
+func clusterNodes(c *dispatch.Caller, t *topology.SlotTable) any {
+	var masters, replicas strings.Builder
 	for i := range t.Nodes {
-		out.WriteString(nodeLine(t, i, c.Server.Now().UnixMilli()))
-		out.WriteByte('\n')
+		masters.WriteString(nodeLine(c, t, &t.Nodes[i].Endpoint, i, i))
+		for _, r := range t.Served(i) {
+			masters.WriteString(" " + r.String())
+		}
+		masters.WriteByte('\n')
+		for _, r := range shownReplicas(c, t, i) {
+			replicas.WriteString(nodeLine(c, t, r.Endpoint, r.Node, i) + "\n")
+		}
 	}
-	return proto.Text(out.String())
+	return proto.Text(masters.String() + replicas.String())
 }
 
-// nodeLine returns a node's line of CLUSTER NODES.
-func nodeLine(t *topology.SlotTable, i int, now int64) string {
-	n := &t.Nodes[i]
-	flags, link, heard := "master", "connected", now
-	switch {
-	case i == t.Self:
-		flags, heard = "myself,master", 0
-	case !n.Up:
-		flags, link, heard = "master,fail", "disconnected", 0
+// nodeLine returns the line of CLUSTER NODES, up to the slots, for a node's port in a master's shard.
+func nodeLine(c *dispatch.Caller, t *topology.SlotTable, e *topology.Endpoint, node, master int) string {
+	n, m := &t.Nodes[node], &t.Nodes[master]
+	flags, follows, link, heard := "master", "-", "connected", c.Server.Now().UnixMilli()
+	if e != &m.Endpoint {
+		flags, follows = "slave", m.ID
 	}
-	if n.Host == "" {
+	switch {
+	case e == t.Own(c.Session.ReplicaPort):
+		flags, heard = "myself,"+flags, 0
+	case !n.Up:
+		flags, link, heard = flags+",fail", "disconnected", 0
+	}
+	if e.Host == "" {
 		flags += ",noaddr"
 	}
-	s := fmt.Sprintf("%s %s@%d %s - 0 %d %d %s", n.ID, n.Addr(), n.PeerPort, flags, heard, n.Epoch, link)
-	for _, r := range t.Served(i) {
-		s += " " + r.String()
-	}
-	return s
+	return fmt.Sprintf("%s %s@%d %s %s 0 %d %d %s", e.ID, e.Addr(), n.PeerPort, flags, follows, heard, m.Epoch, link)
 }
 
 func clusterInfo(c *dispatch.Caller, t *topology.SlotTable, _ [][]byte) any {
-	size, epoch, state, short := 0, 0, "ok", t.DegradedSlots()
+	size, known, state, short := 0, 0, "ok", t.DegradedSlots()
 	if short > 0 {
 		state = "fail"
 	}
@@ -137,16 +164,21 @@ func clusterInfo(c *dispatch.Caller, t *topology.SlotTable, _ [][]byte) any {
 		if len(t.Led(i)) > 0 {
 			size++
 		}
-		epoch = max(epoch, t.Nodes[i].Epoch)
+		known += 1 + len(shownReplicas(c, t, i))
 	}
 	return proto.Text(fmt.Sprintf("cluster_state:%s\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\ncluster_slots_pfail:0\r\ncluster_slots_fail:%d\r\n"+
 		"cluster_known_nodes:%d\r\ncluster_size:%d\r\ncluster_current_epoch:%d\r\ncluster_my_epoch:%d\r\n"+
 		"cluster_stats_messages_sent:0\r\ncluster_stats_messages_received:0\r\ntotal_cluster_links_buffer_limit_exceeded:0\r\n",
-		state, ring.Slots, ring.Slots-short, short, len(t.Nodes), size, epoch, t.Nodes[t.Self].Epoch))
+		state, ring.Slots, ring.Slots-short, short, known, size, t.CurrentEpoch(), t.Nodes[t.Shard(c.Session.ReplicaPort)].Epoch))
 }
 
-func clusterMyID(_ *dispatch.Caller, t *topology.SlotTable, _ [][]byte) any {
-	return t.Nodes[t.Self].ID
+func clusterMyID(c *dispatch.Caller, t *topology.SlotTable, _ [][]byte) any {
+	return t.Own(c.Session.ReplicaPort).ID
+}
+
+// clusterMyShardID answers the id of the shard's master, which never changes.
+func clusterMyShardID(c *dispatch.Caller, t *topology.SlotTable, _ [][]byte) any {
+	return t.Nodes[t.Shard(c.Session.ReplicaPort)].ID
 }
 
 func clusterKeySlot(c *dispatch.Caller, args [][]byte) any { return int(ring.Slot(args[2])) }
@@ -221,20 +253,35 @@ func errUnknownNode(id []byte) command.Fault {
 // clusterFailureReports answers how many members report that a node is down. It only counts
 // this node: 1 or 0.
 func clusterFailureReports(_ *dispatch.Caller, t *topology.SlotTable, args [][]byte) any {
-	at := t.FindNode(args[2])
+	at := t.FindNode(string(args[2]))
 	if at < 0 {
 		return errUnknownNode(args[2])
 	}
 	return !t.Nodes[at].Up
 }
 
-// clusterReplicas answers the replicas of a node: none, because every member leads slots of
-// its own, and none is only a replica.
-func clusterReplicas(_ *dispatch.Caller, t *topology.SlotTable, args [][]byte) any {
-	if t.FindNode(args[2]) < 0 {
+// clusterReplicas answers the lines of CLUSTER NODES for a master's replicas.
+func clusterReplicas(c *dispatch.Caller, t *topology.SlotTable, args [][]byte) any {
+	master := t.FindNode(string(args[2]))
+	switch {
+	case master < 0:
 		return errUnknownNode(args[2])
+	case t.Nodes[master].ID != string(args[2]):
+		return errNoMaster
 	}
-	return []any{}
+	lines := []any{}
+	for _, r := range shownReplicas(c, t, master) {
+		lines = append(lines, nodeLine(c, t, r.Endpoint, r.Node, master))
+	}
+	return lines
+}
+
+// setReadOnly returns the handler of READONLY or READWRITE.
+func setReadOnly(on bool) dispatch.Handler {
+	return func(c *dispatch.Caller, _ [][]byte) any {
+		c.Session.ReadOnly = on
+		return proto.OK
+	}
 }
 
 // refuseClusterChange refuses the subcommands that change a Redis Cluster.

@@ -34,7 +34,7 @@ func flushKeys(c *dispatch.Caller, args [][]byte, dbs wire.DBs) any {
 	if len(args) > 2 || len(args) == 2 && !command.Is(args[1], "ASYNC") && !command.Is(args[1], "SYNC") {
 		return command.ErrSyntax
 	}
-	if mine := c.LedSlots(); mine == nil || len(mine) > 0 {
+	if mine := c.SlotsSince(c.Session.ConnectedAt); mine == nil || len(mine) > 0 {
 		c.Server.Log.Info("a client deletes all keys", "command", strings.ToUpper(string(args[0])), "db", c.Session.DB,
 			"user", c.Session.User.Name(), "addr", c.Session.Addr)
 		invalidateAll(c, wire.TrackingClients) // once, instead of key by key
@@ -50,7 +50,7 @@ func flushKeys(c *dispatch.Caller, args [][]byte, dbs wire.DBs) any {
 
 // deleteAll deletes all keys in ranges of slots; nil: in all slots.
 func deleteAll(c *dispatch.Caller, dbs wire.DBs, in []ring.Range) error {
-	written, err := uncommittedKeys(c, dbs)
+	written, err := uncommittedKeys(c, dbs, in)
 	if err == nil {
 		_, err = c.AskIn(onEach("del", written)...)
 	}

@@ -21,16 +21,6 @@ func waitTimeout(arg []byte) error {
 	return nil
 }
 
-// ackedReplicas returns how many nodes have a write of this connection when the write is
-// acknowledged.
-func ackedReplicas(c *dispatch.Caller) int64 {
-	_, _, w := c.Server.Cluster.Quorum()
-	if c.Session.W > 0 {
-		w = c.Session.W
-	}
-	return int64(min(w, c.Server.Cluster.Members()))
-}
-
 // wait answers how many nodes besides the first have acknowledged this
 // connection's writes.
 func wait(c *dispatch.Caller, args [][]byte) any {
@@ -41,7 +31,7 @@ func wait(c *dispatch.Caller, args [][]byte) any {
 	if err != nil {
 		return err
 	}
-	return max(ackedReplicas(c)-1, 0)
+	return c.SyncedReplicas()
 }
 
 // waitAOF, a command of Redis 7.2, answers whether this node has the connection's writes on
@@ -63,9 +53,9 @@ func (o Options) waitAOF(c *dispatch.Caller, args [][]byte) any {
 	if err != nil {
 		return err
 	}
-	others := int64(0)
+	others := 0
 	if o.AllOnDisk {
-		others = max(ackedReplicas(c)-1, 0)
+		others = c.SyncedReplicas()
 	}
 	return []any{o.OnDisk, others}
 }

@@ -219,19 +219,19 @@ func connectionCommands() []dispatch.Command {
 			Spec: spec.Spec{
 				Name: "readonly", Group: "cluster", Since: "3.0.0", Arity: 1,
 				Flags: "loading stale fast", ACL: "connection",
-				Summary: "Accepted for cluster clients", Cost: spec.Local,
-				Differs: "no effect",
+				Summary: "Read at any owner without a redirection", Cost: spec.Local,
+				Differs: "a replica port serves reads and writes either way",
 			},
-			Run: dispatch.Always(proto.OK),
+			Run: setReadOnly(true),
 		},
 		{
 			Spec: spec.Spec{
 				Name: "readwrite", Group: "cluster", Since: "3.0.0", Arity: 1,
 				Flags: "loading stale fast", ACL: "connection",
-				Summary: "Accepted for cluster clients", Cost: spec.Local,
-				Differs: "no effect",
+				Summary: "Undo READONLY", Cost: spec.Local,
+				Differs: "a replica port serves reads and writes either way",
 			},
-			Run: dispatch.Always(proto.OK),
+			Run: setReadOnly(false),
 		},
 		{
 			Spec: spec.Spec{

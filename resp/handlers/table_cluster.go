@@ -179,24 +179,23 @@ func slotCommands() []dispatch.Command {
 				Tips:    "nondeterministic_output",
 				Summary: "Show the ID of this node's shard", Cost: spec.Local,
 			},
-			Run: onSlots(clusterMyID), // every node is the master of one shard
+			Run: onSlots(clusterMyShardID),
 		},
 		{
 			Spec: spec.Spec{
 				Name: "cluster|nodes", Group: "cluster", Since: "3.0.0", Arity: 2, Flags: "stale",
 				Tips:    "nondeterministic_output",
 				Summary: "List the nodes with the slots that they lead", Cost: spec.Local,
-				Differs: "every node is a master; see CLUSTER SLOTS for replicas",
+				Differs: "every node is a master, and at other ports a replica",
 			},
-			Run: onSlots(clusterNodes),
+			Run: showingSlots(clusterNodes),
 		},
 		{
 			Spec: spec.Spec{
 				Name: "cluster|replicas", Group: "cluster", Since: "5.0.0", Arity: 3, Flags: "admin stale",
 				Tips:    "nondeterministic_output",
 				Syntax:  "node-id",
-				Summary: "List the nodes that only replicate a node", Cost: spec.Local,
-				Differs: "always empty",
+				Summary: "List the replicas of a master", Cost: spec.Local,
 			},
 			Run: onSlots(clusterReplicas),
 		},
@@ -253,9 +252,9 @@ func slotCommands() []dispatch.Command {
 				Name: "cluster|shards", Group: "cluster", Since: "7.0.0", Arity: 2, Flags: "stale",
 				Tips:    "nondeterministic_output",
 				Summary: "List slots and nodes by shard", Cost: spec.Local,
-				Differs: "one shard for each node; its replicas are the nodes that own all of its slots",
+				Differs: "every node is a master, and at other ports a replica",
 			},
-			Run: onSlots(clusterShards),
+			Run: showingSlots(clusterShards),
 		},
 		{
 			Spec: spec.Spec{
@@ -264,7 +263,6 @@ func slotCommands() []dispatch.Command {
 				Syntax:  "node-id",
 				Summary: "Old name of CLUSTER REPLICAS", Cost: spec.Local,
 				Deprecated: "5.0.0", ReplacedBy: "CLUSTER REPLICAS",
-				Differs: "always empty",
 			},
 			Run: onSlots(clusterReplicas),
 		},
@@ -272,10 +270,10 @@ func slotCommands() []dispatch.Command {
 			Spec: spec.Spec{
 				Name: "cluster|slots", Group: "cluster", Since: "3.0.0", Arity: 2, Flags: "stale",
 				Tips:    "nondeterministic_output",
-				Summary: "List slot ranges with their owners", Cost: spec.Local,
+				Summary: "List slot ranges with their masters and replicas", Cost: spec.Local,
 				Deprecated: "7.0.0", ReplacedBy: "CLUSTER SHARDS",
 			},
-			Run: onSlots(clusterSlots),
+			Run: showingSlots(clusterSlots),
 		},
 	}
 }

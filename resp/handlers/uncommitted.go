@@ -74,10 +74,9 @@ func isAfter(k wire.Key, at keyspace.Position) bool {
 	return k.Slot > at.Slot || k.Slot == at.Slot && bytes.Compare(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key), at.After) > 0
 }
 
-// uncommittedKeys returns the keys that the transaction has written, among those that the
-// client sees.
-func uncommittedKeys(c *dispatch.Caller, dbs wire.DBs) (keys []wire.Key, err error) {
-	t, ranges := c.Keys.Txn(), c.LedSlots()
+// uncommittedKeys returns the keys that the transaction has written in some slots; nil: in all.
+func uncommittedKeys(c *dispatch.Caller, dbs wire.DBs, ranges []ring.Range) (keys []wire.Key, err error) {
+	t := c.Keys.Txn()
 	if t == nil {
 		return nil, nil
 	}
@@ -96,7 +95,7 @@ func uncommittedKeys(c *dispatch.Caller, dbs wire.DBs) (keys []wire.Key, err err
 
 // uncommittedKeyDelta returns by how many keys the transaction has grown the client's database.
 func uncommittedKeyDelta(c *dispatch.Caller) (n int64, err error) {
-	written, err := uncommittedKeys(c, wire.OnlyDB(c.Session.DB))
+	written, err := uncommittedKeys(c, wire.OnlyDB(c.Session.DB), c.LedSlots())
 	if len(written) == 0 {
 		return 0, err
 	}

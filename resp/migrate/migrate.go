@@ -13,7 +13,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -210,7 +209,7 @@ func (m *migration) handshake() error {
 		return err
 	}
 	id, err := m.target.clusterID()
-	if t := m.c.Server.Cluster.Slots(); err == nil && t != nil && slices.ContainsFunc(t.Nodes, func(n topology.SlotNode) bool { return n.ID == id }) {
+	if t := m.c.Server.Cluster.Slots(); err == nil && t != nil && t.FindNode(id) >= 0 {
 		return errMigrateWithin
 	}
 	return err

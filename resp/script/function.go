@@ -165,6 +165,9 @@ func (s *Runner) loadFunctions(c *dispatch.Caller, args [][]byte) any {
 	}
 	err = s.changeFunctions(c, func(now *libraries) ([]scriptstore.Item, error) {
 		if now.library(name) != nil && !replace {
+			if madeElsewhere(c, scriptstore.Item{Name: name, Text: text}) {
+				return nil, nil
+			}
 			return nil, command.Fault("ERR Library '" + name + "' already exists")
 		}
 		lib, err := s.load(text)
@@ -185,10 +188,14 @@ func (s *Runner) loadFunctions(c *dispatch.Caller, args [][]byte) any {
 func (s *Runner) deleteFunctions(c *dispatch.Caller, args [][]byte) any {
 	name := string(args[2])
 	return orOK(s.changeFunctions(c, func(now *libraries) ([]scriptstore.Item, error) {
+		tombstone := scriptstore.Item{Name: name, Deleted: true}
+		if madeElsewhere(c, tombstone) {
+			return nil, nil
+		}
 		if now.library(name) == nil {
 			return nil, errNoLibrary
 		}
-		return []scriptstore.Item{{Name: name, Deleted: true}}, nil
+		return []scriptstore.Item{tombstone}, nil
 	}))
 }
 
@@ -303,6 +310,8 @@ func (s *Runner) restoreFunctions(c *dispatch.Caller, args [][]byte) any {
 	return orOK(s.changeFunctions(c, func(now *libraries) ([]scriptstore.Item, error) {
 		if flush {
 			now = newLibraries()
+		} else if !replace && madeElsewhere(c, items...) {
+			return nil, nil
 		}
 		_, err := now.join(given.all, replace)
 		return items, err

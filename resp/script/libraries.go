@@ -3,6 +3,7 @@ package script
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/lua"
 	"github.com/dynaring/dynaring/resp/script/scriptstore"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // The function libraries that this node has compiled from the script store.
@@ -115,10 +117,21 @@ func (s *Runner) changeFunctions(c *dispatch.Caller, with func(*libraries) ([]sc
 			return err
 		}
 		items, err := with(s.functions())
-		if err != nil {
+		if err != nil || len(items) == 0 {
 			return err
 		}
 		return c.Server.Cluster.StoreScripts(scriptstore.Libraries, items...)
+	})
+}
+
+// madeElsewhere reports whether a cluster client asks for changes that another node has made already.
+// Such a client sends a change to every master, and each must accept it, although the first has made it
+// for all. If the client really repeats the change, that first master refuses it.
+func madeElsewhere(c *dispatch.Caller, changes ...scriptstore.Item) bool {
+	t, store := c.SlotTable(), c.Server.Cluster.ScriptStore(scriptstore.Libraries)
+	return c.Session.View == topology.ClusterView && t != nil && !slices.ContainsFunc(changes, func(change scriptstore.Item) bool {
+		author, made := store.Author(change)
+		return !made || author == t.Nodes[t.Self].Actor
 	})
 }
 

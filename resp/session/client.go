@@ -26,7 +26,8 @@ type Client struct {
 	Closer          io.Closer     // of Socket, whose own Close would wait for the running command; may be nil
 	ConnectedAt     int64         // Unix ms
 	View            topology.View // of its listener
-	ReplicaOf       string        // at a replica port: the host:port that the node names as its master
+	ReplicaOf       string        // at the plain view's replica port: the host:port that the node names as its master
+	ReplicaPort     topology.Port // of the cluster view
 	TLS             bool          // it has come by a TLS port
 	Gone            chan struct{} // closed by Kill
 	Out             *output.Outbox
@@ -129,3 +130,6 @@ func (c *Client) FD() int {
 	}
 	return fd
 }
+
+// AtReplica reports whether the client has come by a replica port of either view.
+func (c *Client) AtReplica() bool { return c.ReplicaOf != "" || c.ReplicaPort != topology.MasterPort }

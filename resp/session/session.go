@@ -36,6 +36,10 @@ type Session struct {
 	// KnownSlots is the slot table that the client is believed to have. It is kept only for
 	// libraries that need a MOVED to learn that a node is gone; else it is nil.
 	KnownSlots *topology.SlotTable
+	// SlotsCheckedAt is the time, in Unix ms, up to which the client could learn of changes of the slot
+	// table on this connection: by reading the table, or from MOVED.
+	SlotsCheckedAt int64
+	ReadOnly       bool // it has sent READONLY
 
 	Tracking    bool // CLIENT TRACKING is on
 	CachingNext bool // CLIENT CACHING applies to the next command

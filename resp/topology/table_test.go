@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -9,90 +10,86 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// TestSlotTable: every slot is led by exactly one node, and the followers of a node own all
-// slots that it leads.
-func TestSlotTable(t *testing.T) {
+// tableOf returns the first node's table, in which equal ranges have the given leaders.
+func tableOf(nodes []SlotNode, leaders []int) *SlotTable {
+	var ranges []SlotRange
+	for i, leader := range leaders {
+		lo, end := i*ring.Slots/len(leaders), (i+1)*ring.Slots/len(leaders)
+		ranges = append(ranges, SlotRange{Range: ring.Range{Lo: uint16(lo), Hi: uint16(end - 1)}, Leader: leader})
+	}
+	t := NewSlotTable(slices.Clone(nodes), 0, ranges)
+	t.AssignReplicas()
+	return t
+}
+
+// With three equal zones and two replica ports on each node, every shard is in all zones.
+func TestShardsSpanZones(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		nodes := make([]SlotNode, rapid.IntRange(1, 6).Draw(t, "nodes"))
-		var ranges []SlotRange
-		for lo := 0; lo < ring.Slots; {
-			hi := min(lo+rapid.IntRange(0, 5000).Draw(t, "slots"), ring.Slots-1)
-			own := rapid.Permutation([]int{0, 1, 2, 3, 4, 5}[:len(nodes)]).Draw(t, "order")
-			ranges = append(ranges, SlotRange{Range: ring.Range{Lo: uint16(lo), Hi: uint16(hi)}, Nodes: own[:rapid.IntRange(1, len(own)).Draw(t, "owners")]})
-			lo = hi + 1
+		zones := slices.Repeat([]string{"a", "b", "c"}, rapid.IntRange(1, 4).Draw(t, "size"))
+		var nodes []SlotNode
+		var leaders []int
+		for i, zone := range rapid.Permutation(zones).Draw(t, "zones") {
+			nodes, leaders = append(nodes, SlotNode{Zone: zone, ReplicaPorts: make([]Endpoint, 2)}), append(leaders, i)
 		}
-		table := NewSlotTable(nodes, 0, ranges)
-		var led [ring.Slots]int
-		for n := range nodes {
-			for _, r := range table.Led(n) {
-				for s := int(r.Lo); s <= int(r.Hi); s++ {
-					led[s]++
-					if table.Leader(uint16(s)) != &table.Nodes[n] {
-						t.Fatalf("slot %d is not led by %d", s, n)
-					}
-				}
+		table := tableOf(nodes, leaders)
+		for i, n := range nodes {
+			in := []string{n.Zone}
+			for _, r := range table.ReplicasOf(i) {
+				in = append(in, nodes[r.Node].Zone)
 			}
-			for _, f := range table.Followers(n) {
-				for _, r := range ranges {
-					if r.Nodes[0] == n && !slices.Contains(r.Nodes, f) {
-						t.Fatalf("%d follows %d, but does not own %v", f, n, r.Range)
-					}
-				}
+			if slices.Sort(in); fmt.Sprint(in) != "[a b c]" {
+				t.Fatalf("shard %d is in the zones %v", i, in)
 			}
 		}
-		if i := slices.IndexFunc(led[:], func(n int) bool { return n != 1 }); i >= 0 {
-			t.Fatalf("slot %d is led by %d nodes", i, led[i])
-		}
-		checkShown(t, table)
 	})
 }
 
-// checkShown fails the test unless CLUSTER SLOTS shows every slot exactly once, with its
-// nodes, and shows every leader as a leader before it shows it as a replica.
-func checkShown(t *rapid.T, table *SlotTable) {
-	roles := map[int]string{}
-	meet := func(n int, role string) {
-		if roles[n] == "" {
-			roles[n] = role
+// However leaders change, a port covers exactly the slots that it has had since a client got its table.
+// So a walk by that table is complete. The epoch grows exactly when the node gains slots.
+func TestPortsRememberTheirSlots(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var nodes []SlotNode
+		for i := range 3 {
+			nodes = append(nodes, SlotNode{Epoch: i + 1, ReplicaPorts: make([]Endpoint, 1)})
 		}
-	}
-	var seen [ring.Slots]bool
-	less := 0
-	for _, r := range table.shown {
-		all := table.Ranges[table.at[r.Lo]]
-		if r.Hi < r.Lo || r.Hi > all.Hi || r.Nodes[0] != all.Nodes[0] {
-			t.Fatalf("%+v is not in %+v", r, all)
-		}
-		if !slices.Equal(r.Nodes, all.Nodes) {
-			less++
-			if r.Len() != 1 || count(r.Nodes, func(n int) bool { return !slices.Contains(all.Nodes, n) }) > 0 {
-				t.Fatalf("%+v is not a slot of %+v with less followers", r, all)
+		const start = 1000
+		var tables []*SlotTable
+		for i := range 5 {
+			next := tableOf(nodes, rapid.SliceOfN(rapid.IntRange(0, 2), 1, 8).Draw(t, "leaders"))
+			if tables = append(tables, next); i == 0 {
+				continue
+			}
+			before := tables[i-1]
+			next.Succeed(before, int64(start+i), true)
+			gained := !slices.Equal(before.Led(0), ring.JoinRanges(append(before.Led(0), next.Led(0)...)))
+			if was, is := before.Nodes[0].Epoch, next.Nodes[0].Epoch; is < was || gained != (is > was) {
+				t.Fatalf("the epoch went from %d to %d, and the slots from %v to %v", was, is, before.Led(0), next.Led(0))
 			}
 		}
-		for s := int(r.Lo); s <= int(r.Hi); s++ {
-			if seen[s] {
-				t.Fatalf("slot %d is there twice", s)
-			}
-			seen[s] = true
-		}
-		meet(r.Nodes[0], "leader")
-		for _, n := range r.Nodes[1:] {
-			meet(n, "replica")
-		}
-	}
-	if slices.Contains(seen[:], false) {
-		t.Fatal("a slot is not there")
-	}
-	leaders := 0
-	for n := range table.Nodes {
-		if led := table.Led(n); len(led) > 0 {
-			leaders++
-			if roles[n] != "leader" {
-				t.Fatalf("%d, who leads %v, is met as a %s", n, led, roles[n])
+		for last, table := range tables {
+			for p := range Port(2) {
+				var want []ring.Range
+				for i, old := range slices.Backward(tables[:last+1]) {
+					want = ring.JoinRanges(append(want, old.Led(old.Shard(p))...))
+					if got := table.SlotsSince(p, int64(start+i)); !slices.Equal(got, want) {
+						t.Fatalf("from table %d to %d, port %d has %v, want %v", i, last, p, got, want)
+					}
+				}
 			}
 		}
-	}
-	if less >= leaders && less > 0 {
-		t.Fatalf("%d slots are there without all their nodes", less)
+	})
+}
+
+// Slots that an empty node has lost add nothing to a walk, and matter only if a client has seen a table.
+func TestEmptyNodeForgetsItsSlots(t *testing.T) {
+	for _, shown := range []bool{false, true} {
+		before, next := tableOf(make([]SlotNode, 2), []int{0}), tableOf(make([]SlotNode, 2), []int{1})
+		if next.Ranges[0].Outranked = true; shown {
+			before.MarkShown()
+		}
+		next.Succeed(before, 1000, false)
+		if walked, at := next.SlotsSince(MasterPort, 0), next.HandedBack(0); len(walked) > 0 || shown != (at > 0) {
+			t.Errorf("shown %v: a walk covers %v, and the slots were handed back at %d", shown, walked, at)
+		}
 	}
 }

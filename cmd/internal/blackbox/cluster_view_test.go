@@ -260,7 +260,7 @@ func ledBy(s, other *server, leads bool) error {
 	return nil
 }
 
-// On the cluster view a node serves what it owns, and nothing else.
+// On the cluster view a node coordinates what it owns, and nothing else.
 func TestMoved(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 5)
@@ -273,17 +273,17 @@ func TestMoved(t *testing.T) {
 		defer rdb.Close()
 		for i := range 100 {
 			k := fmt.Sprint("key:", i)
-			err := rdb.Set(ctx, k, s.name, 0).Err()
+			err := rdb.Do(ctx, "DPUT", k, s.name).Err()
 			if err == nil {
 				served[k]++
 				continue
 			}
 			to, ok := movedTo(err)
 			if !ok || to == s.clusterAddr() {
-				t.Fatalf("%s: SET %s: %v", s.name, k, err)
+				t.Fatalf("%s: DPUT %s: %v", s.name, k, err)
 			}
 			owner := redis.NewClient(&redis.Options{Addr: to})
-			if err := owner.Get(ctx, k).Err(); err != nil && err != redis.Nil {
+			if err := owner.Do(ctx, "DGET", k).Err(); err != nil && err != redis.Nil {
 				t.Fatalf("%s, where %s was to be: %v", to, k, err)
 			}
 			owner.Close()

@@ -43,7 +43,7 @@ func checkAllPorts(t *testing.T, mixes []linearize.Mix, args ...string) {
 		addrs[plain], addrs[replica], addrs[cluster] = s.addr(), s.addrAt(s.port+launch.ReplicaOffset), s.clusterAddr()
 		anyKey, clusterPorts[s.clusterAddr()] = append(anyKey, plain, replica), cluster
 	}
-	router := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{c.n(1).clusterAddr()}})
+	router := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{c.n(1).clusterAddr()}, ClusterStateReloadInterval: 200 * time.Millisecond})
 	defer router.Close()
 	servers := func(m linearize.Mix, key string) []string {
 		if !m.FitsCluster() || rand.IntN(3) > 0 {

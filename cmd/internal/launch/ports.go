@@ -7,8 +7,7 @@ import (
 	"strconv"
 )
 
-// The offsets of a node's other ports from the port of --addr. A node opens the last two only if
-// it is given a Sentinel port.
+// The offsets of a node's other ports from the port of --addr. Not every node opens all of them.
 const (
 	GossipOffset   = 1000
 	HTTPOffset     = 2000
@@ -16,6 +15,9 @@ const (
 	peerOffset     = 10000
 	SentinelOffset = 11000
 	ReplicaOffset  = 12000
+
+	ClusterReplicaOffset = 13000
+	zoneReplicaOffset    = 14000
 )
 
 // portBands are where bands of ports begin. Nodes are given the first portsOfBand ports of a band, so
@@ -71,7 +73,7 @@ func closeAll(guards []net.Listener) {
 
 // unused reports whether all ports of a node with that base port are free.
 func unused(port int) bool {
-	for _, offset := range []int{0, GossipOffset, HTTPOffset, ClusterOffset, peerOffset, SentinelOffset, ReplicaOffset} {
+	for _, offset := range []int{0, GossipOffset, HTTPOffset, ClusterOffset, peerOffset, SentinelOffset, ReplicaOffset, ClusterReplicaOffset, zoneReplicaOffset} {
 		addr := Loopback(port + offset)
 		tcp, err := net.Listen("tcp", addr)
 		if err != nil {

@@ -71,8 +71,9 @@ func (c cluster) Loading() bool {
 
 // The remaining methods are implemented by the node's components.
 
-func (c cluster) Owns(slot uint16) bool      { return c.n.slots.Owns(slot) }
-func (c cluster) Slots() *topology.SlotTable { return c.n.slots.Table() }
+func (c cluster) Owns(slot uint16) bool            { return c.n.slots.Owns(slot) }
+func (c cluster) Slots() *topology.SlotTable       { return c.n.slots.Table() }
+func (c cluster) RecentSlots() *topology.SlotTable { return c.n.slots.Recent() }
 
 func (c cluster) Upgraded(v peer.Version) bool { return c.n.gate.Upgraded(v) }
 func (c cluster) Require(v peer.Version)       { c.n.gate.Require(v) }

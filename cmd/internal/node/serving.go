@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"net"
 	"slices"
 	"sync"
 
@@ -46,7 +45,10 @@ func (n *Node) serveRESP(ctx context.Context) error {
 		}
 		return nil
 	})
-	g.Go(func() error { return n.serveAt(ctx, n.ports.PlainView(), topology.PlainView) })
+	g.Go(func() error { return n.slots.Watch(ctx) })
+	for _, ln := range n.ports.PlainView() {
+		g.Go(func() error { return n.resp.Serve(ctx, ln, topology.PlainView) })
+	}
 	for _, ln := range n.ports.Replica {
 		g.Go(func() error { return n.resp.ServeAsReplica(ctx, ln, n.ports.Meta().Addr) })
 	}
@@ -61,6 +63,7 @@ func (n *Node) serveRESP(ctx context.Context) error {
 			n.log.Info("ready to accept commands", n.ports.LogAttrs()...)
 		}
 		<-ctx.Done()
+		n.resp.AnnounceStop()
 		if n.slots.Drain() {
 			n.resp.StartRedirecting()
 		} else {
@@ -97,11 +100,11 @@ func (n *Node) serveLoading(ctx context.Context, why string) {
 	servers.Wait()
 }
 
-// serveAt serves the clients of several listeners, until ctx ends or one of them fails.
-func (n *Node) serveAt(ctx context.Context, at []net.Listener, view topology.View) error {
+// serveClusterPorts serves all ports of the cluster view, until ctx ends or one of them fails.
+func (n *Node) serveClusterPorts(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	for _, ln := range at {
-		g.Go(func() error { return n.resp.Serve(ctx, ln, view) })
+	for _, ln := range n.ports.ClusterView() {
+		g.Go(func() error { return n.resp.ServeClusterPort(ctx, ln, n.ports.Number(ln)) })
 	}
 	return g.Wait()
 }
@@ -121,7 +124,7 @@ func (n *Node) serveClusterView(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(view.alone, cancel)()
-		return n.serveAt(ctx, n.ports.ClusterView(), topology.ClusterView)
+		return n.serveClusterPorts(ctx)
 	case <-ctx.Done():
 		return nil
 	}

@@ -127,6 +127,12 @@ func (s *Store) Text(name string) (text string, ok bool) {
 	return it.Text, ok && !it.Deleted
 }
 
+// Author returns the actor that has made a change; ok is false unless that is the latest change of its name.
+func (s *Store) Author(change Item) (actor uint64, ok bool) {
+	it, ok := s.items[change.Name]
+	return it.By, ok && it.Deleted == change.Deleted && it.Text == change.Text
+}
+
 // Texts returns the items that are not tombstones, the oldest first.
 func (s *Store) Texts() []Item {
 	return s.sorted(func(it Item) bool { return !it.Deleted })

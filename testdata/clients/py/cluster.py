@@ -12,7 +12,7 @@ KEYS = 60
 
 def run(port, nodes, from_replicas):
     rc = RedisCluster(host="127.0.0.1", port=port, read_from_replicas=from_replicas)
-    assert len(rc.get_nodes()) == nodes, rc.get_nodes()
+    assert len(rc.get_nodes()) == 2 * nodes, rc.get_nodes()
     assert len(rc.get_primaries()) == nodes, rc.get_primaries()
 
     for i in range(KEYS):
@@ -27,7 +27,7 @@ def run(port, nodes, from_replicas):
     assert pipe.execute() == [2] * KEYS
 
     assert len(set(rc.scan_iter("*"))) == 2 * KEYS
-    assert len(list(rc.scan_iter("py:*"))) == KEYS
+    assert len(set(rc.scan_iter("py:*"))) == KEYS
     assert sum(rc.dbsize(target_nodes=n) for n in rc.get_primaries()) == 2 * KEYS
     rc.flushall(target_nodes=RedisCluster.PRIMARIES)
     assert sum(rc.dbsize(target_nodes=n) for n in rc.get_primaries()) == 0

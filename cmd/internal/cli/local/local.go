@@ -52,6 +52,7 @@ const (
 var perNode = []string{
 	"name", "addr", "cluster-addr", "peer-addr", "gossip-addr", "http-addr",
 	"sentinel-addr", "tls-addr", "tls-cluster-addr", "tls-sentinel-addr", "replica-addr", "tls-replica-addr",
+	"cluster-replica-addr", "tls-cluster-replica-addr",
 	"advertise-host", "unixsocket", "unixsocketperm", "join", "first-nodes", "data-dir", "weight", "zone",
 }
 
@@ -197,6 +198,7 @@ func serveArgs(c config.Config) []string {
 		"--addr=" + addrList(c.Addr, c.Also),
 		"--tls-addr=" + addrList(c.TLSAddr, c.TLSAlso),
 		"--cluster-addr=", "--tls-cluster-addr=", "--replica-addr=", "--tls-replica-addr=", // as the two above say
+		"--cluster-replica-addr=", "--tls-cluster-replica-addr=",
 		"--sentinel-addr=" + addrList(c.SentinelAddr, c.SentinelAlso),
 		"--tls-sentinel-addr=" + addrList(c.TLSSentinelAddr, c.TLSSentinelAlso),
 		"--peer-addr=" + c.PeerAddr,

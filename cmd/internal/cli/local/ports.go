@@ -43,6 +43,7 @@ func (o options) freeSentinelOffset() int {
 func checkPortsFree(configs []config.Config) error {
 	for _, c := range configs {
 		c.ReplicaAddr, c.TLSReplicaAddr = config.Off, config.Off // a node starts without them
+		c.ClusterReplicaAddr, c.TLSClusterReplicaAddr = config.Off, config.Off
 		for _, at := range c.Listeners() {
 			if err := tryListen(at.Addr); err != nil {
 				return fmt.Errorf("%s's --%s: %w: does another cluster run on this machine, or a node that was started by hand? "+

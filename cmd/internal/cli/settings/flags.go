@@ -28,13 +28,13 @@ var BoundFlags = []string{maxdata.MaxDataName, maxdata.PolicyName, maxdata.Datab
 
 // Groups arranges the help; every flag of serve is in one group.
 var Groups = []cli.FlagGroup{
-	{Title: "Who and where", Flags: []string{"name", "addr", "addr-mode", "cluster-addr", "peer-addr", "gossip-addr", "http-addr", "sentinel-addr", "sentinel-name", "sentinel-no-replicas", "replica-addr", "advertise-host", "unixsocket", "unixsocketperm", "data-dir"}},
+	{Title: "Who and where", Flags: []string{"name", "addr", "addr-mode", "cluster-addr", "cluster-replica-addr", "peer-addr", "gossip-addr", "http-addr", "sentinel-addr", "sentinel-name", "sentinel-no-replicas", "replica-addr", "advertise-host", "unixsocket", "unixsocketperm", "data-dir"}},
 	{Title: "The cluster (n, placement, partitions and tokens are fixed when it is founded)", Flags: []string{"join", "first-nodes", "n", "r", "w", "placement", "partitions", "tokens", "weight", "zone", "site", "site-suspend-after", "site-delay"}},
 	{Title: "Data", Flags: []string{"durability", "pipeline-order", "clock-max", "cache", "min-free-disk", "hint-limit", "whole-limit", "background-p99", "background-rate"}},
 	{Title: "A bounded cache (they seed the cluster's settings once; then CONFIG SET changes those)", Flags: BoundFlags},
 	{Title: "Backups", Flags: append([]string{saveToFlag}, BackupFlags...)},
 	{Title: "Safety", Flags: []string{"requirepass", "aclfile", UserFlag, RescueFlag, "protected-mode", renameFlag, "http-auth", "cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca", "peer-tls-transition"}},
-	{Title: "TLS for clients", Flags: []string{"tls-addr", "tls-cluster-addr", "tls-sentinel-addr", "tls-replica-addr", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
+	{Title: "TLS for clients", Flags: []string{"tls-addr", "tls-cluster-addr", "tls-cluster-replica-addr", "tls-sentinel-addr", "tls-replica-addr", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
 		"tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-auth-clients-user"}},
 	{Title: "Limits (beyond them: a clear error)", Flags: []string{"timeout", "max-clients", "request-memory", "max-value", "max-key", "max-siblings", "databases"}},
 	{Title: "The process", Flags: []string{"config", "log-level", "redis-config", "announce-redis-7-0"}},
@@ -58,7 +58,8 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.Var(addresses{&c.SentinelAddr, &c.SentinelAlso}, "sentinel-addr", "`HOST:PORT,…` for clients that ask a Sentinel for their server")
 	fs.Var((*list)(&c.SentinelNames), "sentinel-name", "`NAME,…` of the master, as clients of Sentinel have it\n(default: mymaster)")
 	fs.BoolVar(&c.SentinelNoReplicas, "sentinel-no-replicas", false, "SENTINEL REPLICAS lists no nodes, and --replica-addr has no default")
-	fs.Var(addresses{&c.ReplicaAddr, &c.ReplicaAlso}, "replica-addr", "`HOST:PORT,…` as --addr, but the node calls itself a replica; or off\n(default with --sentinel-addr: --addr's port + 12000)")
+	fs.Var(addresses{&c.ReplicaAddr, &c.ReplicaAlso}, "replica-addr", "`HOST:PORT,…` as --addr, but the node calls itself a replica; or off\n(default: --addr's port + 12000; with --cluster-addr or --advertise-host, only for a Sentinel)")
+	fs.Var(addresses{&c.ClusterReplicaAddr, &c.ClusterReplicaAlso}, "cluster-replica-addr", "`HOST:PORT,…` for cluster clients: each port is a replica of another node; or off\n(default: --addr's port + 13000, with --zone also + 14000;\noff with --cluster-addr or --advertise-host)")
 	fs.StringVar(&c.AdvertiseHost, "advertise-host", "", "`HOST` the host that other nodes connect to (default: --addr's host)")
 	fs.StringVar(&c.UnixSocket, "unixsocket", "", "`FILE` a Unix socket for clients on this machine, beside --addr")
 	fs.Var((*permissions)(&c.UnixSocketPerm), "unixsocketperm", "`MODE` its permissions, such as 770 (default: by the umask)")
@@ -133,7 +134,8 @@ func registerClientTLS(fs *flag.FlagSet, c *config.Config) {
 	fs.Var(addresses{&c.TLSAddr, &c.TLSAlso}, "tls-addr", "`HOST:PORT,…` as --addr, over TLS")
 	fs.StringVar(&c.TLSClusterAddr, "tls-cluster-addr", "", "`HOST:PORT` as --cluster-addr, over TLS, or off\n(default: --tls-addr's port + 3000)")
 	fs.Var(addresses{&c.TLSSentinelAddr, &c.TLSSentinelAlso}, "tls-sentinel-addr", "`HOST:PORT,…` as --sentinel-addr, over TLS")
-	fs.Var(addresses{&c.TLSReplicaAddr, &c.TLSReplicaAlso}, "tls-replica-addr", "`HOST:PORT,…` as --replica-addr, over TLS\n(default with a Sentinel port: --tls-addr's port + 12000)")
+	fs.Var(addresses{&c.TLSReplicaAddr, &c.TLSReplicaAlso}, "tls-replica-addr", "`HOST:PORT,…` as --replica-addr, over TLS\n(default: likewise, from --tls-addr)")
+	fs.Var(addresses{&c.TLSClusterReplicaAddr, &c.TLSClusterReplicaAlso}, "tls-cluster-replica-addr", "`HOST:PORT,…` as --cluster-replica-addr, over TLS\n(default: likewise, from --tls-addr)")
 	certs := &c.ClientCerts
 	fs.StringVar(&certs.CertFile, "tls-cert-file", "", "`FILE` PEM: the certificate that clients are shown, and its chain")
 	fs.StringVar(&certs.KeyFile, "tls-key-file", "", "`FILE` PEM: its key")

@@ -14,7 +14,8 @@ import (
 // if data-dir took effect, an upgraded node would start with an empty database.
 var lineFlags = append([]string{
 	"addr-mode", "http-auth", "peer-tls-transition", "pipeline-order", "request-memory", "sentinel-addr", "sentinel-name", "sentinel-no-replicas",
-	"tls-addr", "tls-cluster-addr", "tls-sentinel-addr", "replica-addr", "tls-replica-addr", saveToFlag,
+	"tls-addr", "tls-cluster-addr", "tls-sentinel-addr", "replica-addr", "tls-replica-addr",
+	"cluster-replica-addr", "tls-cluster-replica-addr", saveToFlag,
 }, BackupFlags...)
 
 // applyLineFlags sets the flags of lineFlags that the file has.

@@ -2,8 +2,11 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"slices"
+
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // clientPort is a flag with the addresses of one kind of port for clients.
@@ -23,6 +26,8 @@ const (
 	tlsSentinelPort
 	replicaPort
 	tlsReplicaPort
+	clusterReplicaPort
+	tlsClusterReplicaPort
 )
 
 func (c *Config) clientPorts() []clientPort {
@@ -35,6 +40,9 @@ func (c *Config) clientPorts() []clientPort {
 		tlsSentinelPort: {"tls-sentinel-addr", &c.TLSSentinelAddr, &c.TLSSentinelAlso},
 		replicaPort:     {"replica-addr", &c.ReplicaAddr, &c.ReplicaAlso},
 		tlsReplicaPort:  {"tls-replica-addr", &c.TLSReplicaAddr, &c.TLSReplicaAlso},
+
+		clusterReplicaPort:    {"cluster-replica-addr", &c.ClusterReplicaAddr, &c.ClusterReplicaAlso},
+		tlsClusterReplicaPort: {"tls-cluster-replica-addr", &c.TLSClusterReplicaAddr, &c.TLSClusterReplicaAlso},
 	}
 }
 
@@ -61,17 +69,19 @@ func (p clientPort) addLocalV6() {
 }
 
 // deriveFrom gives a port without an address one for each address of the plain view.
-func (p clientPort) deriveFrom(plain clientPort, offset int) error {
+func (p clientPort) deriveFrom(plain clientPort, offsets ...int) error {
 	if *p.first != "" || !IsOn(*plain.first) {
 		return nil
 	}
 	var all []string
 	for _, l := range plain.listeners() {
-		addr, err := derive(p.flag, l, offset)
-		if err != nil {
-			return err
+		for _, offset := range offsets {
+			addr, err := derive(p.flag, l, offset)
+			if err != nil {
+				return err
+			}
+			all = append(all, addr)
 		}
-		all = append(all, addr)
 	}
 	*p.first, *p.also = all[0], append([]string(nil), all[1:]...)
 	return nil
@@ -83,7 +93,7 @@ func (c *Config) completeClientPorts() error {
 		return errors.New("--addr is off, and --tls-addr is not set: a node needs one of them, also beside a Unix socket")
 	}
 	ports := c.clientPorts()
-	for _, kind := range []int{plainPort, sentinelPort, tlsPort, tlsSentinelPort, replicaPort, tlsReplicaPort} {
+	for _, kind := range []int{plainPort, sentinelPort, tlsPort, tlsSentinelPort, replicaPort, tlsReplicaPort, clusterReplicaPort, tlsClusterReplicaPort} {
 		ports[kind].addLocalV6()
 	}
 	return errors.Join(
@@ -92,32 +102,72 @@ func (c *Config) completeClientPorts() error {
 	)
 }
 
-// completeReplicaPorts fills in the replica ports that the node's Sentinel may list. All other
-// addresses must be complete.
-func (c *Config) completeReplicaPorts() {
-	if c.SentinelNoReplicas {
+// mayMapPorts reports whether the given flags suggest that clients reach only chosen ports, as in a
+// container.
+func (c Config) mayMapPorts() bool {
+	host, _, _ := net.SplitHostPort(c.MainAddr())
+	return c.ClusterAddr != "" || c.TLSClusterAddr != "" || c.AdvertiseHost != "" && c.AdvertiseHost != host
+}
+
+// completeReplicaPorts fills in the replica ports. Clients fail on a replica that they cannot reach, so
+// a node whose ports may be mapped gets only those that its Sentinel lists. All other addresses must be
+// complete.
+func (c *Config) completeReplicaPorts(mapped bool) {
+	ports := c.clientPorts()
+	if !c.SentinelNoReplicas && (!mapped || IsOn(c.SentinelAddr)) {
+		ports[replicaPort].deriveReplica(ports[plainPort], c.Listeners(), replicaPortOffset)
+	}
+	if !c.SentinelNoReplicas && (!mapped || IsOn(c.SentinelAddr) || IsOn(c.TLSSentinelAddr)) {
+		ports[tlsReplicaPort].deriveReplica(ports[tlsPort], c.Listeners(), replicaPortOffset)
+	}
+	if mapped {
 		return
 	}
-	ports := c.clientPorts()
-	if IsOn(c.SentinelAddr) {
-		ports[replicaPort].deriveReplica(ports[plainPort], c.Listeners())
+	offsets := []int{clusterReplicaPortOffset}
+	if c.Zone != "" {
+		offsets = append(offsets, zoneReplicaPortOffset)
 	}
-	if IsOn(c.SentinelAddr) || IsOn(c.TLSSentinelAddr) {
-		ports[tlsReplicaPort].deriveReplica(ports[tlsPort], c.Listeners())
-	}
+	ports[clusterReplicaPort].deriveReplica(ports[plainPort], c.Listeners(), offsets...)
+	ports[tlsClusterReplicaPort].deriveReplica(ports[tlsPort], c.Listeners(), offsets...)
 }
 
 // deriveReplica is deriveFrom for a replica port, whose default must not keep a node from starting.
 // If that is too high, or among the node's other ports, the system picks a port.
-func (p clientPort) deriveReplica(plain clientPort, others []Listener) {
+func (p clientPort) deriveReplica(plain clientPort, others []Listener, offsets ...int) {
 	if *p.first != "" {
 		return
 	}
-	isTaken := func(l Listener) bool { return slices.ContainsFunc(others, l.mayCollide) }
-	if p.deriveFrom(plain, replicaPortOffset) != nil || slices.ContainsFunc(p.listeners(), isTaken) {
+	isTaken := func(l Listener) bool { return l.isAnyPort() || slices.ContainsFunc(others, l.mayCollide) }
+	if p.deriveFrom(plain, offsets...) != nil || len(p.listeners()) > maxAddrs || slices.ContainsFunc(p.listeners(), isTaken) {
 		host, _, _ := net.SplitHostPort(*plain.first)
 		*p.first, *p.also = net.JoinHostPort(host, "0"), nil
 	}
+}
+
+func (l Listener) isAnyPort() bool {
+	_, port, _ := net.SplitHostPort(l.Addr)
+	return port == "0"
+}
+
+func (c Config) validateClusterReplicas() error {
+	ports := c.clientPorts()
+	return errors.Join(ports[clusterReplicaPort].validateReplicaOf(ports[clusterPort]), ports[tlsClusterReplicaPort].validateReplicaOf(ports[tlsClusterPort]))
+}
+
+func (p clientPort) validateReplicaOf(master clientPort) error {
+	var distinct []string
+	for _, l := range p.listeners() {
+		if _, port, _ := net.SplitHostPort(l.Addr); l.isAnyPort() || !slices.Contains(distinct, port) {
+			distinct = append(distinct, port)
+		}
+	}
+	switch n := len(distinct); {
+	case n > 0 && !IsOn(*master.first):
+		return fmt.Errorf("--%s %s needs --%s", p.flag, *p.first, master.flag)
+	case n > topology.MaxReplicaPorts:
+		return fmt.Errorf("--%s has %d different ports, at most %d are allowed", p.flag, n, topology.MaxReplicaPorts)
+	}
+	return nil
 }
 
 // MainAddr returns the address by which the node is known, and from which the default ports for

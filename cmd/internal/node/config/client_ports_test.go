@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -12,9 +13,10 @@ func TestDefaultReplicaPorts(t *testing.T) {
 		Config
 		want string
 	}{
-		{Config{Addr: "h:6379", TLSAddr: "h:6380"}, `"" [] ""`},
+		{Config{Addr: "h:6379", TLSAddr: "h:6380"}, `"h:18379" [] "h:18380"`},
+		{Config{Addr: "h:6379", TLSAddr: "h:6380", AdvertiseHost: "nat"}, `"" [] ""`},
 		{Config{Addr: "localhost:6379", SentinelAddr: "0.0.0.0:26379"}, `"localhost:18379" ["[::1]:18379"] ""`},
-		{Config{Addr: "h:6379", TLSAddr: "h:6380", TLSSentinelAddr: "h:26380"}, `"" [] "h:18380"`},
+		{Config{Addr: "h:6379", TLSAddr: "h:6380", TLSSentinelAddr: "h:26380", AdvertiseHost: "nat"}, `"" [] "h:18380"`},
 		{Config{Addr: Off, TLSAddr: "h:6380", SentinelAddr: "h:26379"}, `"" [] "h:18380"`},
 		{Config{Addr: "h:6379", SentinelAddr: "h:26379", SentinelNoReplicas: true}, `"" [] ""`},
 		{Config{Addr: "h:6379", SentinelAddr: "h:26379", ReplicaAddr: Off}, `"off" [] ""`},
@@ -28,6 +30,33 @@ func TestDefaultReplicaPorts(t *testing.T) {
 		}
 		if got := fmt.Sprintf("%q %q %q", full.ReplicaAddr, full.ReplicaAlso, full.TLSReplicaAddr); got != c.want || err != nil {
 			t.Errorf("case %d: got %s, %v; want %s", i, got, err, c.want)
+		}
+	}
+}
+
+func TestClusterReplicaPorts(t *testing.T) {
+	t.Parallel()
+	for i, c := range []struct {
+		Config
+		want string
+	}{
+		{Config{Addr: "h:6379", TLSAddr: "h:6380"}, `"h:19379" [] "h:19380"`},
+		{Config{Addr: "h:6379", AdvertiseHost: "h", Zone: "a"}, `"h:19379" ["h:20379"] ""`},
+		{Config{Addr: "0.0.0.0:6379", AdvertiseHost: "nat"}, `"" [] ""`},
+		{Config{Addr: "h:6379", ClusterAddr: "h:9379"}, `"" [] ""`},
+		{Config{Addr: "h:6379", PeerAddr: "h:19379"}, `"h:0" [] ""`},
+		{Config{Addr: "h:6379", ClusterAddr: Off, ClusterReplicaAddr: "h:1"}, "--cluster-replica-addr h:1 needs --cluster-addr"},
+		{Config{Addr: "h:6379", ClusterReplicaAddr: "h:1", ClusterReplicaAlso: []string{"g:1", "h:2", "h:3", "h:0", "g:0"}},
+			"--cluster-replica-addr has 5 different ports, at most 4 are allowed"},
+	} {
+		c.DataDir = "data"
+		full, err := c.Complete()
+		got := fmt.Sprintf("%q %q %q", full.ClusterReplicaAddr, full.ClusterReplicaAlso, full.TLSClusterReplicaAddr)
+		if err := errors.Join(err, full.validateAddresses(), full.validateClusterReplicas()); err != nil {
+			got = err.Error()
+		}
+		if got != c.want {
+			t.Errorf("case %d: got %s; want %s", i, got, c.want)
 		}
 	}
 }

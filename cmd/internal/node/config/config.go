@@ -33,6 +33,8 @@ const (
 	peerPortOffset    = 10000
 	// No default port of a second node can be at this offset, unless the two collide elsewhere too.
 	replicaPortOffset = 12000
+	// The replica ports of the cluster view. A node with a zone has both, so that a shard spans three zones.
+	clusterReplicaPortOffset, zoneReplicaPortOffset = 13000, 14000
 )
 
 // Off as an address for clients or for HTTP means that the port is not opened.
@@ -57,10 +59,9 @@ type Config struct {
 	TLSAddr, TLSClusterAddr, SentinelAddr, TLSSentinelAddr string
 	TLSAlso, TLSClusterAlso, SentinelAlso, TLSSentinelAlso []string
 
-	// Where the node answers as a replica, or Off. Default: the ports of Addr and TLSAddr + 12000,
-	// if its Sentinel lists replicas.
-	ReplicaAddr, TLSReplicaAddr string
-	ReplicaAlso, TLSReplicaAlso []string
+	// Where the node answers as a replica, or Off. For the defaults, see completeReplicaPorts.
+	ReplicaAddr, TLSReplicaAddr, ClusterReplicaAddr, TLSClusterReplicaAddr string
+	ReplicaAlso, TLSReplicaAlso, ClusterReplicaAlso, TLSClusterReplicaAlso []string
 
 	SentinelNames      []string // of the master; none: DefaultSentinelName
 	SentinelNoReplicas bool
@@ -219,6 +220,7 @@ func Default() Config {
 // MainAddr, the advertised host and the data directory. A missing name stays empty, because it may
 // be stored in that directory.
 func (c Config) Complete() (Config, error) {
+	mapped := c.mayMapPorts()
 	if err := c.completeClientPorts(); err != nil {
 		return c, err
 	}
@@ -243,7 +245,7 @@ func (c Config) Complete() (Config, error) {
 			return c, err
 		}
 	}
-	c.completeReplicaPorts()
+	c.completeReplicaPorts(mapped)
 	c.AdvertiseHost = cmp.Or(c.AdvertiseHost, host)
 	if len(c.SentinelNames) == 0 {
 		c.SentinelNames = []string{DefaultSentinelName}
@@ -266,6 +268,7 @@ func (c Config) Validate() error {
 		c.validateFirstNodes(),
 		c.validateAddresses(),
 		c.validateSentinel(),
+		c.validateClusterReplicas(),
 		c.validateRing(),
 		c.validateLimits(),
 		c.validateSecurity(),

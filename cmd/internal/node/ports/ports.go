@@ -8,22 +8,25 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/resp/tlsconn"
+	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
 // Set holds a node's open listeners. Each kind of port for clients has none or several, of which
 // the first is advertised.
 type Set struct {
-	Plain, Cluster, Sentinel     []net.Listener
-	TLS, TLSCluster, TLSSentinel []net.Listener // the same over TLS: see package tlsconn
-	Unix                         []net.Listener // the plain view again; at most one
-	Replica, TLSReplica          []net.Listener // the plain view again, where the node calls itself a replica
-	Peer, HTTP                   net.Listener
+	Plain, Cluster, Sentinel          []net.Listener
+	TLS, TLSCluster, TLSSentinel      []net.Listener // the same over TLS: see package tlsconn
+	Unix                              []net.Listener // the plain view again; at most one
+	Replica, TLSReplica               []net.Listener // the plain view again, where the node calls itself a replica
+	ClusterReplica, TLSClusterReplica []net.Listener // the cluster view again; each distinct port is advertised as a replica
+	Peer, HTTP                        net.Listener
 
 	ReplicaFailed bool // a replica port could not be opened
 
@@ -34,7 +37,33 @@ type Set struct {
 func (l *Set) PlainView() []net.Listener { return slices.Concat(l.Plain, l.TLS, l.Unix) }
 
 // ClusterView returns all listeners of the cluster view.
-func (l *Set) ClusterView() []net.Listener { return slices.Concat(l.Cluster, l.TLSCluster) }
+func (l *Set) ClusterView() []net.Listener {
+	return slices.Concat(l.Cluster, l.TLSCluster, l.ClusterReplica, l.TLSClusterReplica)
+}
+
+// Number returns which of the node's ports a listener of the cluster view is.
+func (l *Set) Number(ln net.Listener) topology.Port {
+	for _, all := range [][]net.Listener{l.ClusterReplica, l.TLSClusterReplica} {
+		if ports := distinctPorts(all); slices.Contains(all, ln) {
+			return topology.Port(1 + slices.Index(ports[:], portNumber(ln)))
+		}
+	}
+	return topology.MasterPort
+}
+
+func distinctPorts(all []net.Listener) (ports gossip.Ports) {
+	for _, ln := range all {
+		if free := slices.Index(ports[:], 0); free >= 0 && !slices.Contains(ports[:], portNumber(ln)) {
+			ports[free] = portNumber(ln)
+		}
+	}
+	return ports
+}
+
+func portNumber(ln net.Listener) uint16 {
+	n, _ := strconv.Atoi(Port([]net.Listener{ln}))
+	return uint16(n)
+}
 
 // Close closes all listeners.
 func (l *Set) Close() {
@@ -91,7 +120,7 @@ func Open(cfg config.Config, listen func(addr string) (net.Listener, error), tls
 		if err == nil {
 			return all
 		}
-		log.Warn("this node starts without a replica port, so Sentinels do not list it as a replica", "err", err)
+		log.Warn("this node starts without a replica port, so it is not listed as a replica", "err", err)
 		closeAll(all)
 		l.ReplicaFailed, err = true, nil
 		return nil
@@ -104,7 +133,9 @@ func Open(cfg config.Config, listen func(addr string) (net.Listener, error), tls
 	l.TLSSentinel = several("tls-sentinel-addr", cfg.TLSSentinelAddr, cfg.TLSSentinelAlso)
 	l.Replica = optional("replica-addr", cfg.ReplicaAddr, cfg.ReplicaAlso)
 	l.TLSReplica = optional("tls-replica-addr", cfg.TLSReplicaAddr, cfg.TLSReplicaAlso)
-	for _, all := range [][]net.Listener{l.TLS, l.TLSCluster, l.TLSSentinel, l.TLSReplica} {
+	l.ClusterReplica = optional("cluster-replica-addr", cfg.ClusterReplicaAddr, cfg.ClusterReplicaAlso)
+	l.TLSClusterReplica = optional("tls-cluster-replica-addr", cfg.TLSClusterReplicaAddr, cfg.TLSClusterReplicaAlso)
+	for _, all := range [][]net.Listener{l.TLS, l.TLSCluster, l.TLSSentinel, l.TLSReplica, l.TLSClusterReplica} {
 		for i, ln := range all {
 			all[i] = tlsconn.NewListener(ln, tlsConfig, log.With("part", "tls"))
 		}
@@ -155,6 +186,8 @@ func (l *Set) LogAttrs() (attrs []any) {
 	add("tls-sentinel-addr", l.TLSSentinel)
 	add("replica-addr", l.Replica)
 	add("tls-replica-addr", l.TLSReplica)
+	add("cluster-replica-addr", l.ClusterReplica)
+	add("tls-cluster-replica-addr", l.TLSClusterReplica)
 	return attrs
 }
 
@@ -177,6 +210,7 @@ func (l *Set) Meta() gossip.Meta {
 		ClusterAddr: advertised(l.host, l.Cluster...), TLSClusterAddr: advertised(l.tlsHost, l.TLSCluster...),
 		SentinelAddr: advertised(l.host, l.Sentinel...), TLSSentinelAddr: advertised(l.tlsHost, l.TLSSentinel...),
 		ReplicaAddr: advertised(l.host, l.Replica...), TLSReplicaAddr: advertised(l.tlsHost, l.TLSReplica...),
+		ClusterReplicas: distinctPorts(l.ClusterReplica), TLSClusterReplicas: distinctPorts(l.TLSClusterReplica),
 		PeerAddr: l.Advertised(l.Peer), HTTPAddr: l.Advertised(l.HTTP),
 	}
 }

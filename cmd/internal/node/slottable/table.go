@@ -4,185 +4,118 @@ import (
 	"crypto/sha1"
 	"encoding/binary"
 	"encoding/hex"
-	"errors"
 	"net"
 	"slices"
 	"strconv"
-	"sync/atomic"
 
-	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
-	"github.com/dynaring/dynaring/ring/mesh"
 )
 
-// Builder makes and caches a node's slot table.
-type Builder struct {
-	mesh        *mesh.Mesh
-	coordinator *coordinator.Coordinator
-	latest      atomic.Pointer[cachedTable]
-	draining    atomic.Pointer[topology.SlotTable] // the table that clients get while the node stops
+// state is what a slot table is built from.
+type state struct {
+	view     *gossip.View
+	health   []route.Health // in the order of the ring's members
+	upgraded bool           // all nodes list replica ports, and announce their stops
 }
 
-// New returns a Builder that takes the members' health from c.
-func New(m *mesh.Mesh, c *coordinator.Coordinator) *Builder { return &Builder{mesh: m, coordinator: c} }
-
-// cachedTable is a slot table, with the membership and the members' health that it was built
-// from.
-type cachedTable struct {
-	view   *gossip.View
-	health []route.Health
-	table  *topology.SlotTable
-}
-
-// Owns reports whether this node is an owner or a pending owner of the slot. A pending owner
-// counts because the node that redirected the client may already know that the handover is
-// complete.
-func (b *Builder) Owns(slot uint16) bool {
-	r := b.mesh.View().Ring
-	if r == nil || b.draining.Load() != nil {
-		return false
-	}
-	role := r.Lookup(slot).Role(b.mesh.Self)
-	return role == ring.Owner || role == ring.Pending
-}
-
-// Table returns the leader and the owners of every slot; nil before the node is a member. It
-// builds a new table only when the members or their health have changed.
-func (b *Builder) Table() *topology.SlotTable {
-	if t := b.draining.Load(); t != nil {
-		return t
-	}
-	v, last := b.mesh.View(), b.latest.Load()
-	if _, ok := v.Ring.Member(b.mesh.Self); !ok {
-		if last != nil { // it has just left, and is about to stop
-			return last.table
-		}
-		return nil
-	}
-	health := b.memberHealth(v)
-	if last == nil || last.view != v || !slices.Equal(last.health, health) {
-		var short *route.ShortageError
-		errors.As(b.coordinator.Shortage(), &short)
-		last = &cachedTable{v, health, newSlotTable(v, b.mesh.Self, health, short)}
-		b.latest.Store(last)
-	}
-	return last.table
-}
-
-// memberHealth returns the health of every member, in the order of the ring's members.
-func (b *Builder) memberHealth(v *gossip.View) []route.Health {
-	members := v.Ring.Members()
-	health := make([]route.Health, len(members))
-	for i, m := range members {
-		health[i] = b.coordinator.Health(m.Name)
-	}
-	return health
-}
-
-// Drain reports whether the other nodes can lead all slots. If so, Table returns a table
-// without this node from now on, so that clients are redirected. That table is built now, while
-// the node is still connected to the other members.
-func (b *Builder) Drain() bool {
-	v := b.mesh.View()
-	if _, ok := v.Ring.Member(b.mesh.Self); !ok {
-		last := b.latest.Load()
-		if last == nil {
-			return false // no client ever asked
-		}
-		v = last.view
-	}
-	health := b.memberHealth(v)
-	self := slices.IndexFunc(v.Ring.Members(), func(m ring.Member) bool { return m.Name == b.mesh.Self })
-	health[self] = route.Unreachable
-	table := newSlotTable(v, b.mesh.Self, health, nil)
-	for _, t := range []*topology.SlotTable{table.For(false), table.For(true)} {
-		if hasPort := t.Nodes[self].Host != ""; hasPort && len(t.Led(self)) > 0 {
-			return false
-		}
-	}
-	b.draining.Store(table)
-	return true
-}
-
-// newSlotTable builds the slot table that the member self serves, with its variants for plain and
+// newTable builds the slot table that the member self serves, with its variants for plain and
 // TLS clients. short names the slots that lack a quorum; nil: none does.
-func newSlotTable(v *gossip.View, self string, health []route.Health, short *route.ShortageError) *topology.SlotTable {
-	variant := func(addr func(gossip.Meta) string) *topology.SlotTable {
-		nodes, usable := slotNodes(v, health, addr), slices.Clone(health)
+func (s state) newTable(self string, short *route.ShortageError) *topology.SlotTable {
+	variant := func(tls bool) *topology.SlotTable {
+		nodes, usable := s.nodes(tls), slices.Clone(s.health)
 		for i, n := range nodes {
 			if n.Host == "" {
 				usable[i] = route.Unreachable
 			}
 		}
-		return assignSlots(v, self, nodes, health, usable, short)
+		return s.assignSlots(self, nodes, usable, short)
 	}
-	t := assignSlots(v, self, slotNodes(v, health, plainAddr), health, health, short)
-	t.TLS = variant(tlsAddr)
+	t := s.assignSlots(self, s.nodes(false), s.health, short)
+	t.TLS = variant(true)
 	if slices.ContainsFunc(t.Nodes, func(n topology.SlotNode) bool { return n.Host == "" }) {
-		t.Plain = variant(plainAddr)
+		t.Plain = variant(false)
 	}
 	return t
 }
 
-func plainAddr(m gossip.Meta) string { return m.ClusterAddr }
-func tlsAddr(m gossip.Meta) string   { return m.TLSClusterAddr }
-
 // assignSlots makes a table of the nodes. usable is their health for its clients, who cannot reach
 // a node without a port of their kind. Slots without a possible leader are assigned to self, which
 // proxies their commands, or can tell clients why they are unavailable.
-func assignSlots(v *gossip.View, self string, nodes []topology.SlotNode, health, usable []route.Health, short *route.ShortageError) *topology.SlotTable {
+func (s state) assignSlots(self string, nodes []topology.SlotNode, usable []route.Health, short *route.ShortageError) *topology.SlotTable {
 	index := map[string]int{}
-	for i, m := range v.Ring.Members() {
-		index[m.Name] = i
+	for i, n := range nodes {
+		index[n.Name] = i
 	}
 	healthOf := func(name string) route.Health { return usable[index[name]] }
 	var ranges []topology.SlotRange
-	for _, s := range v.Ring.Ranges() {
-		leader, ok := route.Leader(s.Preference, healthOf)
+	for _, span := range s.view.Ring.Ranges() {
+		p := span.Preference
+		leader, ok := route.Leader(p, healthOf)
 		if !ok {
 			leader = self
 		}
-		r := topology.SlotRange{Range: s.Range, Nodes: []int{index[leader]}}
+		r := topology.SlotRange{Range: span.Range, Leader: index[leader]}
+		if rank := slices.Index(p.Owners, self); rank > 0 && s.upgraded && len(p.Pending) == 0 && len(p.Groups) == 0 {
+			m, _ := s.view.Ring.Member(leader)
+			r.Outranked = !m.Leaving && slices.Contains(p.Owners[:rank], leader)
+		}
 		if short != nil {
-			lost, some := short.In[s.Range]
+			lost, some := short.In[span.Range]
 			r.Degraded = some
-			if away := slices.IndexFunc(s.Preference.Owners, func(o string) bool { return health[index[o]] == route.Unreachable }); lost && away >= 0 {
-				r.Lost = &nodes[index[s.Preference.Owners[away]]]
+			if away := slices.IndexFunc(p.Owners, func(o string) bool { return s.health[index[o]] == route.Unreachable }); lost && away >= 0 {
+				r.Lost = &nodes[index[p.Owners[away]]]
 			}
 		}
-		nodes[index[leader]].Up = true
-		for _, o := range s.Preference.Owners {
-			if o != leader && healthOf(o) == route.Healthy {
-				r.Nodes = append(r.Nodes, index[o])
-			}
-		}
-		if n := len(ranges); n > 0 && slices.Equal(ranges[n-1].Nodes, r.Nodes) && ranges[n-1].Degraded == r.Degraded && ranges[n-1].Lost == r.Lost {
-			ranges[n-1].Hi = r.Hi
-			continue
-		}
+		nodes[r.Leader].Up = true
 		ranges = append(ranges, r)
 	}
-	return topology.NewSlotTable(nodes, index[self], ranges)
+	t := topology.NewSlotTable(nodes, index[self], ranges)
+	if s.upgraded {
+		t.AssignReplicas()
+	}
+	return t
 }
 
-// slotNodes describes the members, apart from their slot ranges. addr selects their addresses.
-func slotNodes(v *gossip.View, health []route.Health, addr func(gossip.Meta) string) []topology.SlotNode {
+// nodes describes the members to clients that use TLS, or do not.
+func (s state) nodes(tls bool) (nodes []topology.SlotNode) {
+	v := s.view
 	joins := joinOrder(v.History)
-	var nodes []topology.SlotNode
 	for i, m := range v.Ring.Members() {
 		meta := v.Members[m.Name]
-		host, port := hostPort(addr(meta))
-		_, peer := hostPort(meta.PeerAddr)
-		nodes = append(nodes, topology.SlotNode{
-			Name: m.Name, ID: NodeID(v.Ring.Config().Cluster, m.Actor), Host: host, Port: port, PeerPort: peer,
-			PlainPort: portAt(host, meta.ClusterAddr), TLSPort: portAt(host, meta.TLSClusterAddr),
-			Up: health[i] == route.Healthy || health[i] == route.Degraded, Epoch: joins[m.Name],
-		})
+		n := topology.SlotNode{
+			Endpoint:     endpoint(NodeID(v.Ring.Config().Cluster, m.Actor), meta.ClusterAddr, meta.TLSClusterAddr, tls),
+			PlainReplica: endpoint("", meta.ReplicaAddr, meta.TLSReplicaAddr, tls),
+			Name:         m.Name, Zone: m.Zone, Actor: m.Actor, Start: meta.Start, Epoch: joins[m.Name],
+			Up: s.health[i] == route.Healthy || s.health[i] == route.Degraded,
+		}
+		_, n.PeerPort = hostPort(meta.PeerAddr)
+		for k := range topology.MaxReplicaPorts {
+			id := sha1.Sum(append([]byte(n.ID), byte(k)))
+			plain, secure := withPort(meta.ClusterAddr, meta.ClusterReplicas[k]), withPort(meta.TLSClusterAddr, meta.TLSClusterReplicas[k])
+			if e := endpoint(hex.EncodeToString(id[:]), plain, secure, tls); e.Host != "" && e.Port != 0 {
+				n.ReplicaPorts = append(n.ReplicaPorts, e)
+			}
+		}
+		nodes = append(nodes, n)
 	}
 	return nodes
+}
+
+// endpoint describes a port that has a plain address, one for TLS, or both.
+func endpoint(id, plain, secure string, tls bool) topology.Endpoint {
+	host, port := hostPort(plain)
+	if tls {
+		host, port = hostPort(secure)
+	}
+	return topology.Endpoint{ID: id, Host: host, Port: port, PlainPort: portAt(host, plain), TLSPort: portAt(host, secure)}
+}
+
+func withPort(addr string, port uint16) string {
+	host, _ := hostPort(addr)
+	return net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
 // joinOrder numbers the members by their last join, from 1 on.

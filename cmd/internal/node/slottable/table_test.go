@@ -13,8 +13,7 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// Whatever is down, a table covers all slots. Each slot has a leader whose address is known,
-// followed by the owners that can be reached.
+// Whatever is down, a table covers all slots. Each slot has a leader whose address is known.
 func TestSlotTableCoversAllSlots(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := drawView(t)
@@ -30,18 +29,15 @@ func TestSlotTableCoversAllSlots(t *testing.T) {
 		states[self] = max(states[self], route.Degraded)
 		v.Members[members[self].Name] = gossip.Meta{ClusterAddr: "10.0.0.1:1", PeerAddr: "10.0.0.1:2"}
 
-		table := newSlotTable(v, members[self].Name, states, nil)
+		table := state{v, states, true}.newTable(members[self].Name, nil)
 		next := 0
-		for i, r := range table.Ranges {
+		for _, r := range table.Ranges {
 			if int(r.Lo) != next || r.Hi < r.Lo {
 				t.Fatalf("range %v comes after slot %d", r.Range, next-1)
 			}
 			next = int(r.Hi) + 1
-			if i > 0 && slices.Equal(r.Nodes, table.Ranges[i-1].Nodes) {
-				t.Fatalf("%v and its neighbour have the same nodes", r.Range)
-			}
 			for _, slot := range []uint16{r.Lo, r.Hi} {
-				checkRange(t, table, r.Nodes, v.Ring.Lookup(slot), states)
+				checkRange(t, table, r.Leader, v.Ring.Lookup(slot), states)
 			}
 		}
 		if next != ring.Slots {
@@ -58,13 +54,15 @@ func TestSlotTablesByKindOfPort(t *testing.T) {
 		members := v.Ring.Members()
 		for i, m := range members {
 			plain, secure := fmt.Sprintf("10.0.0.%d:1", i), fmt.Sprintf("10.0.0.%d:2", i)
-			v.Members[m.Name] = rapid.SampledFrom([]gossip.Meta{
+			meta := rapid.SampledFrom([]gossip.Meta{
 				{ClusterAddr: plain}, {TLSClusterAddr: secure}, {ClusterAddr: plain, TLSClusterAddr: secure},
 			}).Draw(t, "ports")
+			meta.ClusterReplicas[0], meta.TLSClusterReplicas[0] = 3, 4
+			v.Members[m.Name] = meta
 		}
-		overTLS, addr := false, plainAddr
+		overTLS, addr := false, func(m gossip.Meta) string { return m.ClusterAddr }
 		if rapid.Bool().Draw(t, "TLS") {
-			overTLS, addr = true, tlsAddr
+			overTLS, addr = true, func(m gossip.Meta) string { return m.TLSClusterAddr }
 		}
 		hasPort := func(name string) bool { return addr(v.Members[name]) != "" }
 		healthy := slices.Repeat([]route.Health{route.Healthy}, len(members))
@@ -73,12 +71,15 @@ func TestSlotTablesByKindOfPort(t *testing.T) {
 			if !hasPort(self.Name) {
 				continue
 			}
-			table := newSlotTable(v, self.Name, healthy, nil).For(overTLS)
-			for _, r := range table.Shown() {
-				for _, i := range r.Nodes {
-					if n := &table.Nodes[i]; n.Addr() != addr(v.Members[n.Name]) {
-						t.Fatalf("%s is shown at %s, and has %+v", n.Name, n.Addr(), v.Members[n.Name])
-					}
+			table := state{v, healthy, true}.newTable(self.Name, nil).For(overTLS)
+			for _, r := range table.Ranges {
+				if n := &table.Nodes[r.Leader]; n.Addr() != addr(v.Members[n.Name]) {
+					t.Fatalf("%s is shown at %s, and has %+v", n.Name, n.Addr(), v.Members[n.Name])
+				}
+			}
+			for _, r := range table.Replicas {
+				if r.Host == "" || r.Port != table.Nodes[r.Node].Port+2 {
+					t.Fatalf("a replica at %s is shown at %s", table.Nodes[r.Node].Addr(), r.Addr())
 				}
 			}
 			for _, r := range v.Ring.Ranges() {
@@ -95,9 +96,9 @@ func TestSlotTablesByKindOfPort(t *testing.T) {
 	})
 }
 
-// checkRange fails the test unless nodes are those that the table must show for the slots of
+// checkRange fails the test unless leader is the node that the table must show for the slots of
 // the preference.
-func checkRange(t *rapid.T, table *topology.SlotTable, nodes []int, p *ring.Preference, states []route.Health) {
+func checkRange(t *rapid.T, table *topology.SlotTable, leader int, p *ring.Preference, states []route.Health) {
 	var fit, reachable []int
 	for _, o := range p.Owners {
 		switch i := placeOf(table, o); {
@@ -107,16 +108,11 @@ func checkRange(t *rapid.T, table *topology.SlotTable, nodes []int, p *ring.Pref
 			reachable = append(reachable, i)
 		}
 	}
-	leader := nodes[0]
 	switch n := table.Nodes[leader]; {
 	case n.Host == "" || n.Port == 0 || !n.Up:
 		t.Fatalf("%+v leads", n)
-	case len(fit) > 0 && !slices.Equal(nodes, fit):
-		t.Fatalf("shown are %v, of the owners can be reached %v", nodes, fit)
-	case len(fit) == 0 && len(reachable) > 0 && !slices.Equal(nodes, reachable[:1]):
-		t.Fatalf("shown are %v, the owners %v are doubtful", nodes, reachable)
-	case len(nodes) > 1 && len(fit) == 0:
-		t.Fatalf("%v follow, of whom none can be reached", nodes[1:])
+	case len(fit)+len(reachable) > 0 && leader != append(fit, reachable...)[0]:
+		t.Fatalf("%d leads; the owners %v are healthy, and %v doubtful", leader, fit, reachable)
 	}
 }
 

@@ -50,7 +50,7 @@ func (s Status) addTasks(out *Findings) {
 		case HistoryLong:
 			out.do("the history of members is over three quarters full at %s: at its limit, no node can join, leave or be removed. Move the data to a new cluster before then", at)
 		case NoReplicaPort:
-			out.do("a replica port could not be opened at %s: the log says why. Free the port or set --replica-addr, and restart", at)
+			out.do("a replica port could not be opened at %s: the log says why. Free the port or set --replica-addr or --cluster-replica-addr, and restart", at)
 		case QuorumOfOne:
 			if s.quorumOfOneIsLeftOver() {
 				out.do("--r 1 --w 1 is set only at %s: reads can miss acknowledged writes. Restart with the quorums of the other nodes", at)
