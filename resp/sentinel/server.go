@@ -15,8 +15,9 @@ import (
 
 // Limits of the Sentinel port. A login gains nothing here, so they hold for all connections.
 const (
-	// idleTimeout is how long a client without a subscription may take to send a command.
-	idleTimeout = 30 * time.Second
+	// idleTimeout is how long a client without a subscription may take to send a command. It has to outlast
+	// the pings of libraries: Redisson sends one every 30 seconds, StackExchange.Redis every 60.
+	idleTimeout = 100 * time.Second
 	// maxLifetime ends even a subscriber's connection. Client libraries subscribe again.
 	maxLifetime  = 24 * time.Hour
 	writeTimeout = time.Second
