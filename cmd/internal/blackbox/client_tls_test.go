@@ -292,6 +292,7 @@ func TestSlowClientsOverTLS(t *testing.T) {
 			t.Fatalf("PING: %q, %v", pong, err)
 		}
 		s.freeze()
+		s.awaitFrozen()
 		if err := leave(blocked); err != nil {
 			t.Fatal(err)
 		}

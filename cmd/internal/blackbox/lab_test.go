@@ -113,6 +113,15 @@ func (c *labCluster) others(than ...*server) []string {
 func (s *server) freeze() { s.signal(syscall.SIGSTOP) }
 func (s *server) thaw()   { s.signal(syscall.SIGCONT) }
 
+// awaitFrozen waits until all threads have stopped. On a busy machine they can run on long after freeze.
+func (s *server) awaitFrozen() {
+	s.t.Helper()
+	var status syscall.WaitStatus
+	if _, err := syscall.Wait4(s.process.PID(), &status, syscall.WUNTRACED, nil); err != nil {
+		s.t.Fatalf("%s: waiting for it to freeze: %v", s.name, err)
+	}
+}
+
 func (s *server) signal(sig syscall.Signal) {
 	s.t.Helper()
 	if err := s.process.Signal(sig); err != nil {
