@@ -17,7 +17,8 @@ type LeaderSide struct {
 	nodes map[string]*clientNode
 	bits  [ring.Slots / 64]atomic.Uint64 // the keys of slots, for lock-free reads
 
-	nextExpiry int64 // Unix ms before which no key with a queue expires; 0: none does
+	nextExpiry  int64 // Unix ms before which no key with a queue expires; 0: none does
+	skipsAlways bool  // every burst counts as large, as in models with few clients
 }
 
 // clientNode is a node whose clients wait here.
@@ -73,7 +74,7 @@ func (l *LeaderSide) applyChange(g *clientNode, c *Change) (toCheck bool) {
 			l.slots[c.Key.Slot] = map[Key]*queue{}
 			l.bits[c.Key.Slot/64].Or(1 << (c.Key.Slot % 64))
 		}
-		q = new(queue)
+		q = &queue{skipsAlways: l.skipsAlways}
 		l.slots[c.Key.Slot][c.Key] = q
 	}
 	at, found := q.find(c.Ticket)

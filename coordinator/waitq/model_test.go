@@ -72,6 +72,9 @@ func newModel(t rapid.TB) *model {
 	m := &model{t: t, now: 1}
 	for i := range m.nodes {
 		m.start(i)
+		if random, ok := t.(*rapid.T); ok {
+			m.nodes[i].leaderSide.skipsAlways = rapid.Bool().Draw(random, "skips always")
+		}
 	}
 	return m
 }
@@ -223,6 +226,8 @@ func (m *model) try(c *modelClient) {
 		lead := m.nodes[m.leads[c.at.number][p.Key.Slot]]
 		s := lead.leaderSide.Take(p.Key, Turn{c.Ticket, c.order}, p.Want, len(*list))
 		switch {
+		case s.Skip > 0 && c.order != Skipping && !lead.leaderSide.skipsAlways && len(*list) <= maxInSequence:
+			m.t.Fatalf("a client pops from the middle of %v", *list)
 		case s.Most > 0:
 			c.got = (*list)[s.Skip]
 			*list = slices.Delete(*list, s.Skip, s.Skip+1)

@@ -8,9 +8,10 @@ import (
 
 // queue is one key's wait queue. It is never empty.
 type queue struct {
-	waiting  []waiter // in the order of their tickets
-	changes  uint64   // how often something new may have become available
-	reserved int      // elements for clients that were woken, and have not come yet
+	waiting     []waiter // in the order of their tickets
+	changes     uint64   // how often something new may have become available
+	reserved    int      // elements for clients that were woken, and have not come yet
+	skipsAlways bool     // as in [LeaderSide]
 
 	// state is the key as Wakeups last saw it; zero: a call of Wakeups is due. Every change of
 	// the key brings such a call, for all waiters. So a waiter for which state has nothing can
@@ -101,7 +102,7 @@ func (q *queue) wakeConsumers(wake func(*waiter)) {
 			wake(w)
 		}
 		if hasShare {
-			left, undecided = left-int(w.Most), undecided || !w.pinned
+			left, undecided = left-int(w.Most), undecided || q.holdsBack(w, q.state.Len)
 		}
 	}
 }

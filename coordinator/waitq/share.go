@@ -12,8 +12,16 @@ import (
 // A client that waits may still time out, or pop from another of its keys. So later clients cannot
 // simply skip one element for it: they would get the second job while the first stays. They are held
 // back until it has made its own attempt. If that attempt is held back too, the client is pinned: it
-// pops from this key or finds it empty, and does nothing else before. Later clients may skip the
-// elements of pinned clients, so a burst is served in two rounds however many clients wait.
+// pops from this key or finds it empty, and does nothing else before. In a large burst, later clients
+// skip the elements of pinned clients, so that it does not take a round for each of them.
+
+// maxInSequence is the largest burst whose clients pop one after the other (invariant: linearizability).
+const maxInSequence = 8
+
+// holdsBack reports whether later clients have to wait for w, while the key has n elements.
+func (q *queue) holdsBack(w *waiter, n int) bool {
+	return !w.pinned || !q.skipsAlways && min(n, len(q.waiting)) <= maxInSequence
+}
 
 // Turn is what a client's attempt to pop tells the leader. The zero Turn comes before all clients
 // that wait.
@@ -103,7 +111,7 @@ func (l *LeaderSide) Take(k Key, t Turn, want Want, n int) Share {
 }
 
 func (q *queue) share(t Turn, want Want, n int) Share {
-	skip, undecided, empty := 0, false, n == 0
+	skip, undecided, all := 0, false, n
 	for i := range q.waiting {
 		w := &q.waiting[i]
 		if n <= 0 || w.Compare(t.Ticket) >= 0 {
@@ -115,12 +123,12 @@ func (q *queue) share(t Turn, want Want, n int) Share {
 		if n -= int(w.Most); w.Last == want.Last {
 			skip += int(w.Most)
 		}
-		undecided = undecided || !w.pinned
+		undecided = undecided || q.holdsBack(w, all)
 	}
 	switch ordered := t.Order != Skipping; {
 	case ordered && n > 0 && (undecided || skip > MaxReserved):
 		return Share{Held: HeldForTurn}
-	case ordered && n <= 0 && !empty: // it may not pass over a key that still has elements
+	case ordered && n <= 0 && all > 0: // it may not pass over a key that still has elements
 		return Share{Held: HeldIfLeft}
 	case n <= 0 || skip > MaxReserved:
 		return Share{}
