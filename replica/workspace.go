@@ -42,18 +42,33 @@ type Workspace struct {
 // WorkKey is a key that a [Workspace] has used.
 type WorkKey struct {
 	Key    wire.Key
-	Digest uint64 // of the cell that the workspace has found
+	State  uint64 // of the cell that the workspace has found: see [StateAt]
 	Minter Minter
 
 	row       cache.Key
-	rowSet    uint32 // of that cell, if it is a head
-	fetched   bool   // the cell is not this replica's: see AddFetched
-	seen      bool   // Digest and rowSet are set
-	groups    uint64 // how many groups its lane had run when they were last compared
+	digest    uint64        // of that cell
+	latest    *version.Cell // that cell, or what the workspace has made of it
+	rowSet    uint32        // of that cell, if it is a head
+	fetched   bool          // the cell is not this replica's: see AddFetched
+	seen      bool          // State, digest and rowSet are set
+	groups    uint64        // how many groups its lane had run when they were last compared
 	firstRead hlc.Timestamp
 	now       int64 // its frozen clock, so that it cannot expire between two commands
 	thaws     int   // of the workspace, when now was read
 	deltas    []version.Mergeable
+}
+
+// StateAt returns what validation compares: a cell's digest, and whether its key has expired. So the leader's clock decides an expiry.
+func StateAt(cell *version.Cell, now int64) uint64 {
+	if isExpiredAt(cell, now) {
+		return ^cell.Digest()
+	}
+	return cell.Digest()
+}
+
+func isExpiredAt(cell *version.Cell, now int64) bool {
+	end := cell.KeyEnd()
+	return end > 0 && end <= now
 }
 
 // Writes returns the net change of the key: as a rule one delta, or none.
@@ -121,7 +136,7 @@ func (w *Workspace) WrittenIn(slot uint16) []wire.Key {
 // the Minter of the replica that had the cell at the time read, or later.
 func (w *Workspace) AddFetched(key wire.Key, m Minter, cell *version.Cell, read hlc.Timestamp) {
 	k := w.use(&key, m)
-	k.Digest, k.fetched, k.seen, k.firstRead = cell.Digest(), true, true, read
+	k.State, k.latest, k.fetched, k.seen, k.firstRead = StateAt(cell, k.now), cell, true, true, read
 	at, _ := w.g.findPending(k.row)
 	w.g.addPending(at, pending{key: k.row, slot: key.Slot, stored: cell, cell: cell})
 	w.g.cost.loaded += heldCost(cell)
@@ -131,12 +146,15 @@ func (w *Workspace) AddFetched(key wire.Key, m Minter, cell *version.Cell, read 
 func (w *Workspace) Thaw() { w.thaws++ }
 
 // Run runs operations on keys of one slot, and fills in their outcomes. m mints for those keys that the workspace
-// has not used before. Run fails with [ErrChanged] if this replica has stored a write to one of the others since.
+// has not used before. Run fails with [ErrChanged] if this replica has stored a write to one of the others since, or if one has expired.
 func (w *Workspace) Run(m Minter, ops []Update) (err error) {
 	var cold []cache.Key
 	w.step = w.step[:0]
 	for i := range ops {
 		k := w.use(&ops[i].Key, m)
+		if w.expiresInThaw(k) {
+			return ErrChanged
+		}
 		if w.step, ops[i].row = append(w.step, k), k.row; !k.fetched {
 			cold = w.r.prefetchFor(&ops[i], cold) // or the lane would wait for the disk
 		}
@@ -151,6 +169,7 @@ func (w *Workspace) Run(m Minter, ops []Update) (err error) {
 	}
 	for i, k := range w.step { // only now: an operation may also change the cells of those before it
 		if u := &ops[i]; u.Err == nil && u.Delta.Cell() != nil {
+			k.latest = u.Next
 			w.addDelta(k, u)
 			w.Events = append(w.Events, u.Events...)
 		}
@@ -158,19 +177,26 @@ func (w *Workspace) Run(m Minter, ops []Update) (err error) {
 	return nil
 }
 
-// use returns a key's entry in the read set, with its clock set.
+// use returns a key's entry in the read set.
 func (w *Workspace) use(key *wire.Key, m Minter) *WorkKey {
 	k := w.find(key)
 	if k == nil {
-		k = &WorkKey{Key: *key, Minter: m, row: w.r.cache.Key(bytes.Clone(w.row)), firstRead: w.r.clock.Now(), thaws: w.thaws - 1}
+		k = &WorkKey{Key: *key, Minter: m, row: w.r.cache.Key(bytes.Clone(w.row)), firstRead: w.r.clock.Now(), now: w.r.now(), thaws: w.thaws}
 		k.Key.Key = bytes.Clone(key.Key)
 		w.byRow[string(k.row.Row)], w.Keys = k, append(w.Keys, k)
 		w.g.cost.loaded += budget.PerKey + budget.PerCarriedByte*len(k.row.Row)
 	}
-	if k.thaws != w.thaws {
-		k.now, k.thaws = w.r.now(), w.thaws
-	}
 	return k
+}
+
+// expiresInThaw advances a key's clock after a [Workspace.Thaw], and reports whether the key expires by that.
+func (w *Workspace) expiresInThaw(k *WorkKey) bool {
+	if k.thaws == w.thaws {
+		return false
+	}
+	before := k.now
+	k.now, k.thaws = w.r.now(), w.thaws
+	return isExpiredAt(k.latest, k.now) && !isExpiredAt(k.latest, before)
 }
 
 // runStep runs operations while their lane stands still: a head is valid only together with its rows in the store,
@@ -217,10 +243,12 @@ func (w *Workspace) compareKeys(l *lane) error {
 		if head, ok := cell.AsHead(); ok {
 			rowSet = head.RowSet()
 		}
-		if k.seen && (k.Digest != cell.Digest() || k.rowSet != rowSet) {
+		if !k.seen {
+			k.State, k.latest = StateAt(cell, k.now), cell
+		} else if k.digest != cell.Digest() || k.rowSet != rowSet {
 			return ErrChanged
 		}
-		k.Digest, k.rowSet, k.seen, k.groups = cell.Digest(), rowSet, true, groups
+		k.digest, k.rowSet, k.seen, k.groups = cell.Digest(), rowSet, true, groups
 	}
 	return nil
 }

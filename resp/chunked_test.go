@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -97,8 +95,7 @@ func TestLongReplyWaitsForItsReader(t *testing.T) {
 	}
 }
 
-// An error is the whole reply as long as nothing is sent. After that the connection ends, and no
-// byte follows that is not of the reply.
+// An error is the whole reply of an MGET, however late it comes.
 func TestLongReplyIsNeverTorn(t *testing.T) {
 	t.Parallel()
 	value := strings.Repeat("v", 10_000)
@@ -115,16 +112,8 @@ func TestLongReplyIsNeverTorn(t *testing.T) {
 		}
 		c := dialTCP(t, n)()
 		fmt.Fprint(c, ask)
-		if failsAtRead == 1 {
-			if first, second := c.hear(), c.hear(); !strings.HasPrefix(first, "-NOQUORUM") || second != "+PONG\r\n" {
-				t.Errorf("%.80q, %.80q", first, second)
-			}
-			continue
-		}
-		got, err := io.ReadAll(c.r)
-		whole := fmt.Sprintf("*%d\r\n", 2*coordinator.MaxCalls+1) + strings.Repeat("$10000\r\n"+value+"\r\n", 2*coordinator.MaxCalls)
-		if errors.Is(err, os.ErrDeadlineExceeded) || !strings.HasPrefix(whole, string(got)) {
-			t.Errorf("%d bytes that end in %q: %v", len(got), got[max(0, len(got)-80):], err)
+		if first, second := c.hear(), c.hear(); !strings.HasPrefix(first, "-NOQUORUM") || second != "+PONG\r\n" {
+			t.Errorf("%.80q, %.80q", first, second)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -11,46 +12,50 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/output"
 )
 
 // replyMerger merges the replies for a command's keys into one. If some are errors, the first
 // error is the whole reply.
 //
-// A list (MGET) is built in memory up to maxReadSize. Before it grows beyond that, the size of
-// the rest is looked up: the command is then refused, or the list is streamed.
+// Before a list (MGET) grows beyond maxReadSize, the size of the rest is looked up, so that a reply beyond
+// the limit is refused early.
 type replyMerger struct {
 	partialReply
 	row         *dispatch.Command
-	remaining   [][]byte // keys that have no calls yet
+	remaining   [][]byte      // keys that have no calls yet
+	spool       *output.Spool // has the list if that may have to be read again; nil: it goes to the client
+	size        int           // of the list, in bytes
 	sum         int64
-	failed      bool
-	sizeChecked bool // the whole reply is known to be within the limit
+	err         error // the first
+	sizeChecked bool  // the whole reply is known to be within the limit
 }
 
-// beginMerge begins the reply to a command of n keys.
-func (b *batch) beginMerge(r *dispatch.Command, n int) replyMerger {
-	m := replyMerger{partialReply: b.beginPartial(), row: r}
-	if r.OnKeys.Merge == command.MergeList {
-		b.buf = proto.AppendArray(b.buf, n)
+// answerMerged appends the reply to a command that has a call for each key.
+func (b *batch) answerMerged(st *step) {
+	calls := b.Keys.Calls[st.calls : st.calls+st.n]
+	if st.row.OnKeys.Class == command.Reading && !b.ss.Closed && !b.Keys.ResumeRead(b.Context, calls, func() { b.answerPieces(st.row, st.args) }) {
+		return
 	}
-	return m
+	m := replyMerger{partialReply: b.beginPartial(), row: st.row}
+	if st.row.OnKeys.Merge == command.MergeList {
+		b.buf = proto.AppendArray(b.buf, st.n)
+	}
+	m.add(calls)
+	m.end()
 }
 
 // add adds the replies to some more of the keys.
 func (m *replyMerger) add(calls []command.Call) {
 	for i := range calls {
-		if m.failed {
+		if m.err != nil {
 			if calls[i].Class == command.Reading {
 				calls[i].Err = nil // if it was deferred, it need not run any more
 			}
 			m.b.resumeDeferred(&calls[i])
 			continue
 		}
-		if err := m.addFirst(calls[i:]); err != nil {
-			m.failed = true
-			m.withdraw(err)
-			m.b.appendError(err)
-		}
+		m.err = m.addFirst(calls[i:])
 	}
 }
 
@@ -65,12 +70,15 @@ func (m *replyMerger) addFirst(calls []command.Call) error {
 	case command.MergeSum:
 		m.sum += integerOf(&c.Reply)
 	case command.MergeList:
-		if size := b.offset() - m.start; !m.sizeChecked && size+c.Reply.Size() > min(maxReadSize, b.s.MaxReply) {
-			if err := m.checkSize(calls, size); err != nil {
+		if !m.sizeChecked && m.size+c.Reply.Size() > min(maxReadSize, b.s.MaxReply) {
+			if err := m.checkSize(calls); err != nil {
 				return err
 			}
 		}
 		element := elementOf(&c.Reply)
+		if m.size += c.Reply.Size(); m.spool != nil {
+			return m.spool.Add(element)
+		}
 		b.buf = element.Append(b.buf, b.Proto)
 		if m.sizeChecked {
 			return m.send()
@@ -80,10 +88,10 @@ func (m *replyMerger) addFirst(calls []command.Call) error {
 }
 
 // checkSize returns an error if the whole reply would exceed the limit, or if the reply for
-// some key is an error. size is the bytes so far; the calls and m.remaining are still to come.
+// some key is an error. The calls and m.remaining are still to come.
 // It reads only the lengths of values.
-func (m *replyMerger) checkSize(calls []command.Call, size int) error {
-	b, left := m.b, m.b.s.MaxReply-size
+func (m *replyMerger) checkSize(calls []command.Call) error {
+	b, left := m.b, m.b.s.MaxReply-m.size
 	var deferred [][]byte
 	for i := range calls {
 		switch c := &calls[i]; {
@@ -146,7 +154,11 @@ func (b *batch) valueSizes(keys [][]byte, most int) (sum int, err error) {
 // end completes the reply.
 func (m *replyMerger) end() {
 	switch {
-	case m.failed:
+	case m.err != nil:
+		m.withdraw(m.err)
+		m.b.appendError(m.err)
+	case m.spool != nil:
+		m.b.appendChunked(m.spool)
 	case m.row.OnKeys.Merge == command.MergeSum:
 		m.b.buf = proto.AppendInt(m.b.buf, m.sum)
 	case m.row.OnKeys.Merge == command.MergeOK:
@@ -167,37 +179,50 @@ func (b *batch) runInPieces(r *dispatch.Command, args [][]byte) any {
 			return err
 		}
 	}
-	if b.mayStream = true; r.OnKeys.Class != command.Reading {
-		b.answerPieces(r, args)
-		return dispatch.NoReply{}
-	}
-	start := b.offset()
-	_ = b.Pipeline().ReadAtOneMoment(b.Context, func() error {
-		b.buf = b.buf[:start-b.sent]
-		if b.answerPieces(r, args); start < b.sent {
-			return coordinator.ErrPartlySent
-		}
-		return nil
-	})
+	b.mayStream = true
+	b.answerPieces(r, args)
 	return dispatch.NoReply{}
 }
 
-// answerPieces runs the pieces of a command, and appends its reply.
+// answerPieces runs the pieces of a command, and appends its reply. Nothing is sent before a read is known to have seen one moment.
 func (b *batch) answerPieces(r *dispatch.Command, args [][]byte) {
-	keys := args[r.FirstKey:]
-	m := b.beginMerge(r, len(keys)/r.KeyStep)
-	piece := make([][]byte, 0, r.FirstKey+coordinator.MaxCalls*r.KeyStep)
-	for len(keys) > 0 && !(m.failed && r.OnKeys.Merge == command.MergeList) { // a write goes on after an error
-		n := min(coordinator.MaxCalls*r.KeyStep, len(keys))
-		piece = append(append(piece[:0], args[:r.FirstKey]...), keys[:n]...)
-		b.plan(r, piece)
-		b.runBounded()
-		keys = keys[n:]
-		m.remaining = keys
-		m.add(b.Keys.Calls)
-		b.Reset()
+	var m replyMerger
+	defer m.closeSpool()
+	try := func() error {
+		m.closeSpool()
+		if m = (replyMerger{partialReply: b.beginPartial(), row: r}); r.OnKeys.Merge == command.MergeList {
+			m.spool = b.NewSpool(false)
+		}
+		m.addPieces(args)
+		return m.err
+	}
+	if r.OnKeys.Class == command.Reading {
+		_ = b.Pipeline().ReadAtOneMoment(b.Context, try)
+	} else {
+		_ = try()
 	}
 	m.end()
+}
+
+func (m *replyMerger) closeSpool() {
+	if m.spool != nil {
+		_ = m.spool.Close() // its bytes are not needed any more
+	}
+}
+
+// addPieces runs a command for some of its keys at a time, and adds their replies.
+func (m *replyMerger) addPieces(args [][]byte) {
+	b, r := m.b, m.row
+	var piece [][]byte
+	for m.remaining = args[r.FirstKey:]; len(m.remaining) > 0 && (m.err == nil || r.OnKeys.Class != command.Reading); { // a write goes on after an error
+		n := min(coordinator.MaxCalls*r.KeyStep, len(m.remaining))
+		piece, m.remaining = append(append(piece[:0], args[:r.FirstKey]...), m.remaining[:n]...), m.remaining[n:]
+		_, err := b.Keys.Add(r.OnKeys, command.Request{DB: b.ss.DB, Args: piece}, b.Now)
+		m.err = cmp.Or(m.err, err)
+		b.runBounded()
+		m.add(b.Keys.Calls)
+		b.Keys.Reset()
+	}
 }
 
 // replyOf returns a command's reply as a value, from its calls in a transaction.

@@ -39,18 +39,32 @@ type external struct {
 // external sort or merge. ok is false if the command has to run in memory all the same.
 func (b *batch) runExternally(c *command.Command, req command.Request) (result any, ok bool) {
 	x := &external{b: b}
-	defer func() {
-		for _, opened := range x.open {
-			if any(opened) != result {
-				opened.Close()
-			}
-		}
-	}()
-	reply, err := b.Keys.Env.RunExternally(c, req, x)
+	defer func() { x.closeAllBut(result) }()
+	var reply command.Spool
+	run := func() (err error) {
+		x.closeAllBut(nil)
+		reply, err = b.Keys.Env.RunExternally(c, req, x)
+		return err
+	}
+	var err error
+	if c.ReadsUndeclaredKeys(req.Args) { // other commands open all their keys together
+		err = b.Keys.ReadAtOneMoment(b.Context, run)
+	} else {
+		err = run()
+	}
 	if err != nil {
 		return err, true
 	}
 	return reply, reply != nil
+}
+
+func (x *external) closeAllBut(kept any) {
+	for _, opened := range x.open {
+		if any(opened) != kept {
+			opened.Close()
+		}
+	}
+	x.open = nil
 }
 
 func (x *external) Ask(reads []command.Request) ([]command.Reply, error) {

@@ -15,7 +15,7 @@ import (
 // [Validate] checks one key, and prepares the workspace's write to it:
 //
 //	dynaring.validate key state [delta [events]]
-//	state   digest 8, and before a delta the minter
+//	state   [replica.StateAt] 8, and before a delta the minter
 //	minter  actor 8, incarnation uvarint, floor uvarint
 
 // errStale answers Validate if the leader's replica is not as the workspace has assumed.
@@ -25,7 +25,7 @@ var validateName = []byte(Validate)
 
 // ValidateRequest returns the request that validates a key, and prepares a delta and its events. Both may be nil.
 func ValidateRequest(k *replica.WorkKey, delta *version.Cell, events []wire.Event) Request {
-	state := binary.LittleEndian.AppendUint64(make([]byte, 0, 32), k.Digest)
+	state := binary.LittleEndian.AppendUint64(make([]byte, 0, 32), k.State)
 	if delta == nil {
 		return Request{k.Key.DB, [][]byte{validateName, k.Key.Key, state}}
 	}
@@ -68,7 +68,7 @@ func FetchedCell(encoded []byte) (cell *version.Cell, ok bool) {
 
 func validate(tx *Tx, c *Call) Reply {
 	state := codec.Read(c.Args[2])
-	if state.Uint64() != tx.cell.Digest() {
+	if state.Uint64() != replica.StateAt(tx.cell, tx.Now) {
 		return tx.Fail(errStale)
 	}
 	if len(c.Args) == 3 {

@@ -30,6 +30,12 @@ func (d *readDriver) rereadUnits(g *readGroup) {
 		}
 		if to-from > 1 && size <= d.q.replica.Knobs.AnswerBytes {
 			d.rereadUnit(g, slot, from, to)
+			continue
+		}
+		for at := from + 1; at < to; at++ { // it would hold up the lane, so the caller reads it in pieces
+			if it := &d.items[g.items[at]]; it.mayDefer && it.err == nil {
+				it.err = ErrDeferred
+			}
 		}
 	}
 	g.stamp = stamp

@@ -23,7 +23,7 @@ const (
 	freshFor = 1500 * time.Millisecond
 )
 
-// Clock is a node's cluster time. It runs on the monotonic clock, and only Compare sets it: so a step
+// Clock is a node's cluster time. It runs on the monotonic clock, and only Compare and CatchUp set it: so a step
 // of the node's own clock has no effect unless a majority agrees. It may be used concurrently.
 type Clock struct {
 	own       func() time.Time
@@ -39,6 +39,7 @@ type Clock struct {
 type sample struct {
 	offset   time.Duration // from this node's monotonic clock
 	asked    time.Duration // when, on that clock
+	margin   time.Duration // by which the offset may be wrong
 	indirect bool          // reported by another member
 }
 
@@ -83,6 +84,24 @@ func (c *Clock) offsetOf(t time.Time) time.Duration {
 func (c *Clock) Now() time.Time {
 	k, steady := c.applied.Load(), c.Monotonic()
 	return k.own.Add(steady - k.since + k.at(steady))
+}
+
+// CatchUp advances the clock to a time that another member has reached, and then slews it back. A slot's new leader does that, so that
+// no key returns which has expired at the last leader. It goes no further than the fastest clock within Slack, whatever the time is.
+func (c *Clock) CatchUp(reached time.Time) {
+	if !reached.After(c.Now()) {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	k, steady := c.applied.Load(), c.Monotonic()
+	next := &correction{own: k.own.Add(steady - k.since), since: steady, from: k.at(steady), to: k.to}
+	for _, s := range c.others {
+		if lead := s.offset - k.base(); lead-k.to < Slack {
+			next.from = max(next.from, min(lead+s.margin, reached.Sub(next.own)))
+		}
+	}
+	c.applied.Store(next)
 }
 
 // IsConfirmed reports whether a majority's clocks have reached this node's time since it started. Until
@@ -132,7 +151,7 @@ func (c *Clock) Observe(member string, theirs time.Time, known map[string]time.T
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.others[member] = sample{offset: c.offsetOf(theirs) + travel/2, asked: asked}
+	c.others[member] = sample{offset: c.offsetOf(theirs) + travel/2, asked: asked, margin: travel / 2}
 	for name, at := range known {
 		if old, ok := c.others[name]; !ok || old.indirect {
 			c.others[name] = sample{offset: c.offsetOf(at) + travel/2, indirect: true}

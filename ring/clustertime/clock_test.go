@@ -211,3 +211,21 @@ func TestNowHasNoMonotonicReading(t *testing.T) {
 		t.Errorf("cluster time is %v", now)
 	}
 }
+
+// A clock catches up with the fastest member within Slack, but not with a wrong one, and slews back afterwards.
+func TestCatchUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New(time.Now)
+		c.Observe("fast", time.Now().Add(time.Second), nil, c.Monotonic())
+		c.Observe("wrong", time.Now().Add(time.Hour), nil, c.Monotonic())
+		for _, step := range []struct{ after, reached, want time.Duration }{
+			{0, -time.Second, 0}, {0, time.Second / 2, time.Second / 2}, {0, time.Hour, time.Second},
+			{5 * time.Second, 0, time.Second / 2}, {time.Minute, 0, 0},
+		} {
+			time.Sleep(step.after)
+			if c.CatchUp(time.Now().Add(step.reached)); time.Until(c.Now()) != step.want {
+				t.Errorf("%+v: the clock is %v ahead", step, time.Until(c.Now()))
+			}
+		}
+	})
+}

@@ -83,6 +83,7 @@ var oneKeyMixes = []Mix{
 	{Name: "large-zset", large: true, first: "ZADD a $pad", steps: zsetSteps, last: "ZRANGE a 0 -1"},
 	{Name: "large-stream", large: true, steps: streamSteps, last: "XRANGE a - +"},
 	{Name: "blocking-list", steps: "RPUSH a $v, RPUSH a $v $v, BLPOP a $s, BLPOP a $s, LPOP a, LLEN a, LRANGE a 0 -1", last: listA},
+	{Name: "blocking-burst", steps: "RPUSH a $v $v $v; LRANGE a 0 -1; LRANGE a 0 -1; LPOP a, BLPOP a $s, BLPOP a $s, BLPOP a $s, BLPOP a $s", last: listA},
 	{Name: "blocking-zset", steps: "ZADD a $n $v, ZADD a $n $v $n $m, BZPOPMIN a $s, BZPOPMIN a $s, ZPOPMIN a, ZCARD a", last: "ZRANGE a 0 -1"},
 	{Name: "pipe-one-key", first: setA, steps: "SET a $v | APPEND a $v | GET a, SET a $v | GET a | SET a $v, EVAL GET a & SET a $v", last: getA},
 }
@@ -95,7 +96,7 @@ var twoKeyMixes = []Mix{
 	{Name: "halves", first: setBoth, steps: "EVAL SET a $v & SET b $v, MULTI SET a $v & SET b $v, MSET a $v b $v, GET x; GET y", last: getBoth},
 	{Name: "rename", first: setA, steps: "SETNX x $v, RENAME x y, GET x; GET y", last: getBoth},
 	{Name: "mget", first: setBoth, steps: "MSET a $v b $v, MULTI SET a $v & SET b $v, MSETNX a $v b $v, DEL a b, RENAME x y, MGET a b, EXISTS a b", last: getBoth},
-	{Name: "large-mget", large: true, first: setBoth, steps: "SET x $v, MSET a $v b $v, RENAME x y, MGET a b", last: getBoth},
+	{Name: "large-mget", large: true, first: setBoth, steps: "SET x $v, MSET a $v b $v, RENAME x y, MGET a b, GET x | MGET x y | GET y, MGET x y | SET y $v", last: getBoth},
 	{Name: "algebra", first: "SADD a m0 m1; SADD b m2", steps: algebra + ", SDIFFSTORE x x y", last: membersBoth},
 	{Name: "large-algebra", first: "SADD a m0 m1 $pad; SADD b m2 $pad", steps: algebra, last: membersBoth},
 	{Name: "lists", steps: "RPUSH x $v, RPUSH x $v, LMOVE x y LEFT RIGHT, LMPOP 2 x y LEFT, SORT x ALPHA STORE y, SORT_RO x ALPHA, LLEN x; LLEN y", last: listBoth},

@@ -14,7 +14,6 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/linearize"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
-	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
@@ -46,9 +45,7 @@ func TestLinearizability(t *testing.T) {
 				r := &orderRun{rng: rand.New(rand.NewPCG(seed, 8)), strict: seed%5 == 0, histories: map[string][]*linearize.History{}}
 				r.skew = []time.Duration{0, 20 * time.Millisecond, 1500 * time.Millisecond}[seed%3]
 				for _, mix := range linearize.Mixes() {
-					// A script, and a slot's next leader, judge an expiry by another clock (docs/guide/consistency.md).
-					twoClocks := mix.Name == "expiring-script" || strings.HasPrefix(mix.Name, "expiring") && condition.name != "calm"
-					if mix.Strict && !r.strict || twoClocks && r.skew > 0 {
+					if mix.Strict && !r.strict {
 						continue
 					}
 					t.Run(mix.Name, func(t *testing.T) {
@@ -96,7 +93,9 @@ const (
 func (r *orderRun) start(t *testing.T, seed uint64) {
 	o := Options{Seed: seed, SyncLow: 100 * time.Microsecond, SyncHigh: 5 * time.Millisecond, Knobs: drawKnobs(seed)}
 	o.Knobs.ValueRowBytes, o.Knobs.SplitBytes = min(o.Knobs.ValueRowBytes, 256), min(o.Knobs.SplitBytes, 512) // large mixes always pass these
-	o.Knobs.ReadBudget, o.Knobs.AnswerBytes = knobs.Default().ReadBudget, knobs.Default().AnswerBytes         // an MGET beyond these is streamed, and has no one moment
+	if seed%3 == 2 {
+		o.Knobs.ReadBudget = 256 // an MGET of two large values is read in pieces
+	}
 	o.Configure = func(_ string, cfg *config.Config) {
 		cfg.Partitions = 16 // so that each step of a join or leave meets some race
 		if r.strict {
