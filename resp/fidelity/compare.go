@@ -51,6 +51,9 @@ func differences(s *Script, proto int, want, got [][]byte) (out []string) {
 		if i < len(got) {
 			g = got[i]
 		}
+		if s.IgnoresLag && bytes.Contains(w, []byte("entries-read")) {
+			w, g = lag.ReplaceAll(w, nil), lag.ReplaceAll(g, nil)
+		}
 		if step.Groups > 0 {
 			w, g = sorted(w, step.Groups), sorted(g, step.Groups)
 		}
@@ -62,6 +65,9 @@ func differences(s *Script, proto int, want, got [][]byte) (out []string) {
 	}
 	return out
 }
+
+// lag is the two counts of a group in the replies of XINFO.
+var lag = regexp.MustCompile(`entries-read\r\n\S+\r\n\$3\r\nlag\r\n\S+`)
 
 // ours are the parts of replies that differ for every connection or machine, and what replaces
 // them before replies are compared: HELLO's id and version, the head of a line of MONITOR, the addresses,

@@ -16,6 +16,9 @@ type Script struct {
 	Steps []Step
 	// Ignore is the beginning of pushes that are not compared, as their place among the replies is open; nil: none.
 	Ignore []byte
+	// IgnoresLag leaves out a group's lag and entries-read, which Redis 7.0 miscounts after a trim or a delete.
+	// It is for random scripts on that server.
+	IgnoresLag bool
 }
 
 // Needs tells how the servers have to be configured for a file's scripts.

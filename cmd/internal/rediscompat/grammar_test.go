@@ -141,7 +141,7 @@ func addTokens(tokens map[string]bool, args []spec.Argument) {
 
 func (g *grammar) script(seed uint64) *fidelity.Script {
 	g.Rand = rand.New(rand.NewPCG(seed, seed))
-	s := &fidelity.Script{File: "random"}
+	s := &fidelity.Script{File: "random", IgnoresLag: true}
 	steps := likeSteps
 	if g.theme, g.queues = nil, false; g.one(2) {
 		g.theme, steps = g.themeOf(g.of(likeThemes)), likeThemeSteps

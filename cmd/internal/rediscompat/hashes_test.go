@@ -14,7 +14,7 @@ import (
 // expiries. All times are long past or far ahead; the simulation lets fields expire meanwhile.
 func TestFieldExpiryLikeRedis(t *testing.T) {
 	t.Parallel()
-	randomLikeServer(t, startRedisFor(t, fidelity.Needs{Server: fidelity.Redis8}), onExpiringFields)
+	randomLikeServer(t, fidelity.Redis8, onExpiringFields)
 }
 
 // TestFieldExpiryEventsLikeRedis expects the keyspace events of Redis 8 for the same commands.

@@ -19,16 +19,17 @@ func TestLongListsLikeRedis(t *testing.T) {
 // randomLikeRedis sends random commands to a node and to a real redis-server, and expects the same replies.
 func randomLikeRedis(t *testing.T, next func(*rand.Rand) []string) {
 	t.Helper()
-	randomLikeServer(t, startRedis(t), next)
+	randomLikeServer(t, fidelity.Release{}, next)
 }
 
 // randomLikeServer is randomLikeRedis for any real server.
-func randomLikeServer(t *testing.T, real fidelity.Dial, next func(*rand.Rand) []string) {
+func randomLikeServer(t *testing.T, server fidelity.Release, next func(*rand.Rand) []string) {
 	t.Helper()
+	real := startRedisFor(t, fidelity.Needs{Server: server})
 	_, ours := runServing(t)
 	for seed := range uint64(4) {
 		random := rand.New(rand.NewPCG(seed, 7))
-		script := &fidelity.Script{File: fmt.Sprint("seed ", seed)}
+		script := &fidelity.Script{File: fmt.Sprint("seed ", seed), IgnoresLag: server == fidelity.Release{}}
 		for i := range 800 {
 			step := fidelity.Step{Line: i + 1}
 			for _, w := range next(random) {

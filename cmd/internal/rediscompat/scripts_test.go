@@ -38,7 +38,7 @@ func TestScriptsLikeRedis(t *testing.T) {
 	real := startRedis(t)
 	g := newGrammar(n.RESP(), readCommandTable(t, real))
 	compareRandom(t, real, ours, 24, func(seed uint64) *fidelity.Script {
-		s := &fidelity.Script{File: "scripts", Steps: []fidelity.Step{loadCallsAll}}
+		s := &fidelity.Script{File: "scripts", IgnoresLag: true, Steps: []fidelity.Step{loadCallsAll}}
 		for steps := g.someSteps(seed); len(steps) > 0; {
 			n := 1 + g.IntN(min(5, len(steps)))
 			if i := slices.IndexFunc(steps[:n], func(s fidelity.Step) bool { return s.Near || s.Groups > 0 }); i >= 0 {

@@ -184,7 +184,7 @@ func (g *sessionGenerator) comparable(seed uint64) *fidelity.Script {
 		}
 	}
 	steps := append([]fidelity.Step{stepOf("function", "flush"), loadCallsAll}, g.generate()...)
-	return &fidelity.Script{File: "session", Steps: steps, Ignore: []byte(">2\r\n$10\r\ninvalidate\r\n")}
+	return &fidelity.Script{File: "session", IgnoresLag: true, Steps: steps, Ignore: []byte(">2\r\n$10\r\ninvalidate\r\n")}
 }
 
 // disruptive are the commands whose purpose is to stop a node, to change the cluster, or to keep

@@ -30,7 +30,36 @@ func TestStreamsLikeRedis(t *testing.T) {
 func TestStreamReferencesLikeRedis(t *testing.T) {
 	t.Parallel()
 	s := &streamCommands{size: 300}
-	randomLikeServer(t, startRedisFor(t, fidelity.Needs{Server: fidelity.Redis8}), s.onReferences)
+	randomLikeServer(t, fidelity.Redis8, s.onReferences)
+}
+
+// A group's lag and entries-read are those of Redis 8, which counts as 7.4.7 does.
+func TestLagLikeRedis(t *testing.T) {
+	t.Parallel()
+	randomLikeServer(t, fidelity.Redis8, new(streamCommands).onLag)
+}
+
+// onLag returns a command that changes or shows how far a group is behind.
+func (s *streamCommands) onLag(random *rand.Rand) []string {
+	if s.Rand != random || s.IntN(150) == 0 {
+		s.Rand, s.last = random, 0
+		return []string{"eval", "redis.call('del', KEYS[1]) return redis.call('xgroup', 'create', KEYS[1], 'g', 0, 'mkstream')", "1", "s"}
+	}
+	recent := strconv.Itoa(max(0, s.last+1-s.IntN(6)))
+	switch n := s.IntN(20); {
+	case n < 1:
+		return []string{"xdel", "s", recent}
+	case n < 3:
+		return []string{"xtrim", "s", "maxlen", s.some(5)}
+	case n < 4:
+		return []string{"xgroup", "setid", "s", "g", recent, "entriesread", s.of("-1", s.some(s.last+1))}
+	case n < 7:
+		return []string{"xreadgroup", "group", "g", "c", "count", s.of("1", "2"), "streams", "s", ">"}
+	case n < 14:
+		return []string{"xinfo", "groups", "s"}
+	}
+	s.last++
+	return []string{"xadd", "s", strconv.Itoa(s.last), "f", "v"}
 }
 
 // onReferences returns a command that makes, removes or shows references to entries.

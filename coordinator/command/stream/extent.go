@@ -7,9 +7,10 @@ type Extent struct {
 	First ID  // of the first entry; zero: there is none
 }
 
-// lacksSince reports whether XDEL may have removed an entry after an ID.
-func (x *Extent) lacksSince(id ID) bool {
-	return x.Len > 0 && !x.MaxDeleted.IsZero() && x.First.Compare(x.MaxDeleted) <= 0 && id.Compare(x.MaxDeleted) <= 0
+// canCountOn reports whether a group's count of entries read is known, and no entry after its last delivered ID can have
+// been trimmed or deleted.
+func (x *Extent) canCountOn(read int64, last ID) bool {
+	return read != Unknown && last.Compare(x.First) >= 0 && last.Compare(x.MaxDeleted) > 0
 }
 
 // NumberOf returns how many entries were ever added up to an id; Unknown if that cannot be told.
@@ -32,9 +33,9 @@ func (x *Extent) NumberOf(id ID) int64 {
 }
 
 // ReadOn returns a group's count of entries read after it is given the entry with an ID above
-// all earlier ones. read is the count before.
-func (x *Extent) ReadOn(read int64, id ID) int64 {
-	if read != Unknown && !x.lacksSince(id) {
+// all earlier ones. read and last are its count and its last delivered ID before.
+func (x *Extent) ReadOn(read int64, last, id ID) int64 {
+	if x.canCountOn(read, last) {
 		return read + 1
 	}
 	return x.NumberOf(id)
@@ -43,10 +44,10 @@ func (x *Extent) ReadOn(read int64, id ID) int64 {
 // Lag returns how many entries a group has not read yet, given its count of entries read and
 // its last delivered ID; Unknown if that cannot be told.
 func (x *Extent) Lag(read int64, id ID) int64 {
-	if x.Added == 0 {
+	if x.Added == 0 || x.Len == 0 {
 		return 0
 	}
-	if read == Unknown || x.lacksSince(id) {
+	if !x.canCountOn(read, id) {
 		read = x.NumberOf(id)
 	}
 	if read == Unknown {

@@ -230,7 +230,7 @@ func (r *reader) readNew(s streamView, now int64) (list []command.Reply, changes
 			x, last = s.extent()
 		}
 		if e.id.Compare(top) > 0 {
-			g.Read, top = x.ReadOn(g.Read, e.id), e.id
+			g.Read, top = x.ReadOn(g.Read, top, e.id), e.id
 		}
 		if list = append(list, r.deliveryReply(e, 0, 0)); !r.NoAck {
 			key, p := stream.PendingKey(r.Group, e.id), stream.Pending{Consumer: r.Consumer, Time: now, Count: 1}
