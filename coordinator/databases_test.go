@@ -21,7 +21,7 @@ import (
 func (r *rig) keysIn(n *node, db uint8) (names []string) {
 	r.t.Helper()
 	for at := (keyspace.Position{}); ; {
-		page, err := n.ScanPage(context.Background(), 0, db, at, ring.Slots-1, 7)
+		page, err := n.ScanPage(context.Background(), 0, db, nil, at, ring.Slots-1, 7)
 		if err != nil {
 			r.t.Fatal(err)
 		}

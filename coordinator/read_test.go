@@ -321,7 +321,7 @@ func TestLoading(t *testing.T) {
 		if _, err := n.Count(context.Background(), 0, 0); err != ring.ErrLoading {
 			t.Fatal(err)
 		}
-		if _, err := n.ScanPage(context.Background(), 0, 0, keyspace.Position{}, 0, 10); err != ring.ErrLoading {
+		if _, err := n.ScanPage(context.Background(), 0, 0, nil, keyspace.Position{}, 0, 10); err != ring.ErrLoading {
 			t.Fatal(err)
 		}
 	})

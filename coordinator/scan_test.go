@@ -56,10 +56,15 @@ func (r *rig) scatter(n int) map[string]bool {
 // scanAll goes through the keyspace, page by page, in order.
 func (n *node) scanAll(t *testing.T, limit int) map[string]bool {
 	t.Helper()
+	return n.scanPrefix(t, "", limit)
+}
+
+func (n *node) scanPrefix(t *testing.T, prefix string, limit int) map[string]bool {
+	t.Helper()
 	found := map[string]bool{}
 	var last []byte
 	for at := (keyspace.Position{}); ; {
-		page, err := n.ScanPage(context.Background(), 0, 0, at, ring.Slots-1, limit)
+		page, err := n.ScanPage(context.Background(), 0, 0, []byte(prefix), at, ring.Slots-1, limit)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -99,18 +104,45 @@ func TestScan(t *testing.T) {
 		}
 		r.setDown("n1", true)
 		r.setDown("n2", true)
-		_, err := r.nodes["n3"].ScanPage(context.Background(), 0, 0, keyspace.Position{}, ring.Slots-1, 10)
+		_, err := r.nodes["n3"].ScanPage(context.Background(), 0, 0, nil, keyspace.Position{}, ring.Slots-1, 10)
 		if err == nil {
 			// The first span may have other owners.
 			for at := (keyspace.Position{}); err == nil; {
 				var page keyspace.KeyPage
-				if page, err = r.nodes["n3"].ScanPage(context.Background(), 0, 0, at, ring.Slots-1, 10); page.Done {
+				if page, err = r.nodes["n3"].ScanPage(context.Background(), 0, 0, nil, at, ring.Slots-1, 10); page.Done {
 					t.Fatal("scanned without two of five nodes")
 				}
 				at = page.Next
 			}
 		}
 		quorumError(t, err, 2, 1)
+	})
+}
+
+// A scan finds exactly the live keys with its prefix, also if an owner is too old to apply it, and if
+// pages end among other keys.
+func TestScanWithAPrefix(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, Options{}, func(r *rig) {
+		alive := r.scatter(150)
+		for _, n := range r.nodes {
+			n.replica.Knobs.ScanPageBytes = 500
+		}
+		for _, older := range []string{"", "n2", "n3"} {
+			r.older.Store(&older)
+			for _, limit := range []int{1, 1000} {
+				found := r.nodes["n1"].scanPrefix(t, "key2", limit)
+				for name, lives := range alive {
+					if found[name] != (lives && name[3] == '2') {
+						t.Errorf("with %q older: %s found %v, alive %v", older, name, found[name], lives)
+					}
+				}
+			}
+		}
+		page, err := r.nodes["n1"].replica.Scan(t.Context(), wire.ScanRequest{Last: ring.Slots - 1, Stripped: true, Prefix: []byte("none")})
+		if err != nil || len(page.Cells) > 0 || page.Next == nil {
+			t.Errorf("an owner's page without a match is %v (%v)", page, err)
+		}
 	})
 }
 
@@ -168,7 +200,7 @@ func TestScanSlow(t *testing.T) {
 			}
 		}
 		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindScan} })
-		_, err := r.nodes["n1"].ScanPage(context.Background(), 0, 0, keyspace.Position{}, ring.Slots-1, 10)
+		_, err := r.nodes["n1"].ScanPage(context.Background(), 0, 0, nil, keyspace.Position{}, ring.Slots-1, 10)
 		quorumError(t, err, 2, 1)
 	})
 }
@@ -346,7 +378,7 @@ func TestPageOverDeadKeys(t *testing.T) {
 			found, pages := 0, 0
 			for at, done := (keyspace.Position{}), false; !done; pages++ {
 				r.count(peer.KindScan)
-				page, err := r.nodes["n1"].ScanPage(context.Background(), 0, 0, at, ring.Slots-1, 10)
+				page, err := r.nodes["n1"].ScanPage(context.Background(), 0, 0, nil, at, ring.Slots-1, 10)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -398,7 +398,7 @@ func (n *fakeNode) liveIn(dbs wire.DBs, in []ring.Range) []wire.Key {
 	})
 }
 
-func (n *fakeNode) ScanPage(_ context.Context, _ int, db uint8, from keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error) {
+func (n *fakeNode) ScanPage(_ context.Context, _ int, db uint8, prefix []byte, from keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error) {
 	page := keyspace.KeyPage{Next: from}
 	if n.scanFault != nil {
 		if err := n.scanFault(from); err != nil {
@@ -406,7 +406,7 @@ func (n *fakeNode) ScanPage(_ context.Context, _ int, db uint8, from keyspace.Po
 		}
 	}
 	for _, k := range n.live(wire.OnlyDB(db)) {
-		if k.Slot < from.Slot || k.Slot == from.Slot && from.After != nil && bytes.Compare(k.Key, from.After) <= 0 {
+		if !bytes.HasPrefix(k.Key, prefix) || k.Slot < from.Slot || k.Slot == from.Slot && from.After != nil && bytes.Compare(k.Key, from.After) <= 0 {
 			continue
 		}
 		if k.Slot > last {

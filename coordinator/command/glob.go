@@ -27,6 +27,23 @@ func Glob(pattern, s []byte) bool {
 	return p == len(pattern)
 }
 
+// maxGlobPrefix bounds a prefix, which travels with each request of a scan.
+const maxGlobPrefix = 1024
+
+// GlobPrefix returns bytes with which every match of a pattern begins.
+func GlobPrefix(pattern []byte) (prefix []byte) {
+	for p := 0; p < len(pattern) && len(prefix) < maxGlobPrefix; p++ {
+		switch pattern[p] {
+		case '*', '?', '[':
+			return prefix
+		case '\\':
+			p = min(p+1, len(pattern)-1)
+		}
+		prefix = append(prefix, pattern[p])
+	}
+	return prefix
+}
+
 // globOne matches one character; n is the length of the part of the pattern that matched.
 func globOne(p []byte, c byte) (n int, ok bool) {
 	if len(p) == 0 {

@@ -24,3 +24,13 @@ func TestGlob(t *testing.T) {
 		t.Error("many stars")
 	}
 }
+
+func TestGlobPrefix(t *testing.T) {
+	for pattern, want := range map[string]string{
+		"": "", "*a": "", "ab": "ab", "a::*": "a::", "a?b": "a", "a[bc]": "a", `a\*b*`: "a*b", `a\\*`: `a\`, `a\`: `a\`,
+	} {
+		if got := GlobPrefix([]byte(pattern)); string(got) != want {
+			t.Errorf("the prefix of %q is %q", pattern, got)
+		}
+	}
+}

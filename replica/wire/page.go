@@ -14,8 +14,8 @@ import (
 // KindScan asks for a page of cells of a slot range.
 //
 //	request  flags 1 (1: without values, 2: hints, 4: strays, 8: of one database, 16: only keys that
-//	         are there), first slot 2, last slot 2, limit, row after, with flag 8: database 1, and
-//	         with flag 16: now
+//	         are there, 32: only keys with a prefix), first slot 2, last slot 2, limit, row after,
+//	         with flag 8: database 1, with flag 16: now, and with flag 32: prefix
 //	answer   n, n × (key, cell), row next
 
 // ScanRequest names a page: the cells of slots First to Last, both included,
@@ -29,14 +29,17 @@ type ScanRequest struct {
 	DBs         DBs // of one database only
 	// Live selects only the cells that are alive at this Unix time in ms; 0: all cells.
 	Live int64
+	// Prefix selects only the keys that begin with it. It needs Stripped, and does not apply to hints.
+	Prefix []byte
 	// Heads returns only the heads of collections of Knobs.PagedBytes or more. It is for local
 	// callers, and is not encoded.
 	Heads bool
 }
 
 const (
-	flagOneDB = 8
-	flagLive  = 16
+	flagOneDB  = 8
+	flagLive   = 16
+	flagPrefix = 32
 )
 
 // ScanOf selects what a scan reads. It is a flag of the request.
@@ -52,7 +55,7 @@ const (
 	ScanStrays ScanOf = 4
 )
 
-// Page is a part of a slot range. Its bytes and the dead cells that it skips are bounded too,
+// Page is a part of a slot range. Its bytes and the cells that it skips are bounded too,
 // so it may be short, or empty, without being the last page: only the last page has an empty
 // Next.
 type Page struct {
@@ -65,7 +68,7 @@ const MaxPage = 1024
 
 // AppendScan appends a KindScan request to dst.
 func AppendScan(dst []byte, s ScanRequest) []byte {
-	dst = append(dst, flagIf(s.Stripped, flagStripped)|byte(s.Of)|flagIf(s.DBs != AllDBs, flagOneDB)|flagIf(s.Live > 0, flagLive))
+	dst = append(dst, flagIf(s.Stripped, flagStripped)|byte(s.Of)|flagIf(s.DBs != AllDBs, flagOneDB)|flagIf(s.Live > 0, flagLive)|flagIf(len(s.Prefix) > 0, flagPrefix))
 	dst = appendRange(dst, s.First, s.Last)
 	dst = binary.AppendUvarint(dst, uint64(max(s.Limit, 0)))
 	if dst = codec.AppendBytes(dst, s.After); s.DBs != AllDBs {
@@ -73,6 +76,9 @@ func AppendScan(dst []byte, s ScanRequest) []byte {
 	}
 	if s.Live > 0 {
 		dst = binary.AppendUvarint(dst, uint64(s.Live))
+	}
+	if len(s.Prefix) > 0 {
+		dst = codec.AppendBytes(dst, s.Prefix)
 	}
 	return dst
 }
@@ -88,11 +94,11 @@ func (r *reader) slotRange() (first, last uint16) {
 	return first, last
 }
 
-// DecodeScan reads a KindScan request. After aliases body.
+// DecodeScan reads a KindScan request. After and Prefix alias body.
 func DecodeScan(body []byte) (s ScanRequest, err error) {
 	r := reader{Reader: codec.Read(body)}
 	flags := r.Byte()
-	s.Stripped, s.Of = flags&flagStripped != 0, ScanOf(flags&^(flagStripped|flagOneDB|flagLive))
+	s.Stripped, s.Of = flags&flagStripped != 0, ScanOf(flags&^(flagStripped|flagOneDB|flagLive|flagPrefix))
 	r.Check(s.Of == ScanOwned || s.Of == ScanHints || s.Of == ScanStrays)
 	s.First, s.Last = r.slotRange()
 	s.Limit = r.UpTo(MaxPage)
@@ -102,6 +108,9 @@ func DecodeScan(body []byte) (s ScanRequest, err error) {
 	if flags&flagLive != 0 {
 		s.Live = int64(r.Uint())
 		r.Check(s.Live > 0)
+	}
+	if flags&flagPrefix != 0 {
+		s.Prefix = r.Bytes()
 	}
 	return s, r.end("slot range to scan")
 }

@@ -273,11 +273,12 @@ func TestRangeRoundTrip(t *testing.T) {
 			Stripped: rapid.Bool().Draw(t, "stripped"),
 			Of:       rapid.SampledFrom([]ScanOf{ScanOwned, ScanHints, ScanStrays}).Draw(t, "of"),
 			DBs:      DBs(rapid.Uint16Range(0, 256).Draw(t, "databases")),
+			Prefix:   rapid.SliceOfN(rapid.Byte(), 0, 3).Draw(t, "prefix"),
 		}
 		s.Last = uint16(rapid.IntRange(int(s.First), storage.Slots-1).Draw(t, "last"))
 		got, err := DecodeScan(AppendScan(nil, s))
 		if err != nil || got.First != s.First || got.Last != s.Last || got.Limit != s.Limit ||
-			got.Stripped != s.Stripped || got.Of != s.Of || got.DBs != s.DBs || !bytes.Equal(got.After, s.After) {
+			got.Stripped != s.Stripped || got.Of != s.Of || got.DBs != s.DBs || !bytes.Equal(got.After, s.After) || !bytes.Equal(got.Prefix, s.Prefix) {
 			t.Fatalf("got %v %v, want %v", got, err, s)
 		}
 		n := CountRequest{Ranges: []SlotRange{{s.First, s.Last}, {s.Last, s.Last}}, Now: rapid.Int64Min(0).Draw(t, "now"), Hashes: s.Stripped}

@@ -37,7 +37,7 @@ type Backend interface {
 	CountOthers(ctx context.Context, r int) ([]wire.DBCount, error)
 	// ScanPage returns a page of a database's live keys, from a position to the end of the slot last.
 	// It may have fewer than limit keys, or none, although more keys follow.
-	ScanPage(ctx context.Context, r int, db uint8, from keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error)
+	ScanPage(ctx context.Context, r int, db uint8, prefix []byte, from keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error)
 	// Seek searches a slot of a database for the first position that the function is accepts,
 	// and returns its After; nil if there is none.
 	Seek(ctx context.Context, r int, db uint8, slot uint16, is func(after []byte) bool) (after []byte, err error)

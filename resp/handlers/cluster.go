@@ -221,7 +221,7 @@ func clusterGetKeysInSlot(c *dispatch.Caller, args [][]byte) any {
 	}
 	var keys [][]byte
 	for at, done := (keyspace.Position{Slot: uint16(n)}), most == 0; !done && int64(len(keys)) < most; {
-		page, err := c.Server.Backend.ScanPage(c.Context, c.Session.R, 0, at, uint16(n), int(min(most-int64(len(keys)), keysPage)))
+		page, err := c.Server.Backend.ScanPage(c.Context, c.Session.R, 0, nil, at, uint16(n), int(min(most-int64(len(keys)), keysPage)))
 		if err != nil {
 			return err
 		}

@@ -25,10 +25,11 @@ const keysPage = 512
 // keys answers every key that matches. If it cannot read all of them, it fails.
 func keys(c *dispatch.Caller, args [][]byte) any {
 	all := len(args[1]) == 1 && args[1][0] == '*'
+	prefix := command.GlobPrefix(args[1])
 	mine := c.SlotsSince(max(c.Session.ConnectedAt, c.Session.SlotsCheckedAt)) // unlike with SCAN, clients expect no duplicates
 	return spooled(c, func(found *output.Spool) error {
 		for at, done := (keyspace.Position{}), false; !done; {
-			page, err := scanPage(c, mine, at, keysPage)
+			page, err := scanPage(c, mine, prefix, at, keysPage)
 			for i := 0; i < len(page.Keys) && err == nil; i++ {
 				if key := page.Keys[i].Key; all || command.Glob(args[1], key) {
 					err = found.Add(command.Bulk(key))
@@ -51,7 +52,7 @@ func randomKey(c *dispatch.Caller, _ [][]byte) any {
 	mine := c.LedSlots()
 	var some []wire.Key
 	for at, wrapped := start, false; len(some) < keysPage; {
-		page, err := scanPage(c, mine, at, keysPage-len(some))
+		page, err := scanPage(c, mine, nil, at, keysPage-len(some))
 		if err != nil {
 			return err
 		}
