@@ -71,7 +71,7 @@ func isExpiredAt(cell *version.Cell, now int64) bool {
 	return end > 0 && end <= now
 }
 
-// Writes returns the net change of the key: as a rule one delta, or none.
+// Writes returns the net change of the key: as a rule one delta, or none. No Run may follow: it could amend a delta.
 func (k *WorkKey) Writes() []version.Mergeable {
 	k.deltas = mergeSmall(k.deltas)
 	return k.deltas

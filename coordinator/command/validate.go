@@ -55,7 +55,7 @@ func fetch(tx *Tx, _ *Call) Reply {
 	return BulkOrNull(whole.Bytes(), ok && len(whole.Bytes()) <= maxFetchedBytes)
 }
 
-// FetchedCell decodes the reply to [Fetch]. ok is false if it has none.
+// FetchedCell decodes the reply to [Fetch] or [Cell]. ok is false if it has none.
 func FetchedCell(encoded []byte) (cell *version.Cell, ok bool) {
 	reply := Encoded(encoded)
 	reply, err := reply.Decoded()

@@ -25,6 +25,9 @@ func (b *batch) collectDeltas() (bytes int) {
 		if u.Err != nil || u.Delta.Cell() == nil {
 			continue
 		}
+		if last := len(b.deltas) - 1; last >= 0 && b.deltas[last] == (delta{key, u.Delta}) {
+			continue // an amended draft is stored once
+		}
 		b.deltas = append(b.deltas, delta{key, u.Delta})
 		if u.Base != nil {
 			b.states[key].base = u.Base

@@ -63,7 +63,7 @@ func TestCostlyTransactionsAreRefused(t *testing.T) {
 	cluster := startCluster(t, nodes, "--cache", "64MiB", "--request-memory", "64MiB", "--timeout", "4s")
 	cluster.n(1).do("SETRANGE", "{a}large", size, "x")
 	kinds := map[string]func(i int) []any{
-		"versions": func(i int) []any { return []any{"SETRANGE", "{a}large", 0, i} },
+		"versions": func(i int) []any { return []any{"APPEND", "{a}large", i} },
 		"new keys": func(i int) []any { return []any{"SETRANGE", fmt.Sprint("{a}", i), size, "x"} },
 		"replies":  func(int) []any { return []any{"GET", "{a}large"} },
 		"scripts":  func(int) []any { return []any{"EVAL", "return redis.call('GET', KEYS[1])", 1, "{a}large"} },

@@ -256,10 +256,8 @@ func bitField(tx *command.Tx, c *command.Call) command.Reply {
 	if size == 0 {
 		return getFields(tx, ops)
 	}
-	v, _ := tx.Get()
-	v = grown(v, int(size))
-	results := runFields(ops, v)
-	tx.Replace(v)
+	var results command.Reply
+	tx.Patch(version.LastWriter, int(size), func(v []byte) { results = runFields(ops, v) })
 	return results
 }
 

@@ -1,7 +1,6 @@
 package stringcmd
 
 import (
-	"bytes"
 	"encoding/binary"
 	"math/bits"
 
@@ -113,11 +112,10 @@ func setBitPadding(args [][]byte) int64 {
 
 func setBit(tx *command.Tx, c *command.Call) command.Reply {
 	old, _ := tx.Get()
-	v := grown(old, int(c.Amount>>3)+1)
-	setBitAt(v, c.Amount, c.Args[3][0]-'0')
-	tx.ReplaceWithRule(version.BitUnion, v)
-	tx.NoEvent = bytes.Equal(v, old)
-	return command.Int(int64(bitAt(old, c.Amount)))
+	size, was, bit := int(c.Amount>>3)+1, bitAt(old, c.Amount), c.Args[3][0]-'0'
+	tx.Patch(version.BitUnion, size, func(v []byte) { setBitAt(v, c.Amount, bit) })
+	tx.NoEvent = bit == was && size <= len(old)
+	return command.Int(int64(was))
 }
 
 // bitRange is a range of BITCOUNT and BITPOS.

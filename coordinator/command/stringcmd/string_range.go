@@ -58,7 +58,7 @@ func getRange(tx *command.Tx, c *command.Call) command.Reply {
 		return command.Bulk(nil)
 	}
 	part := v.Bytes[first-v.Offset : last+1-v.Offset]
-	if int64(len(v.Bytes)) < v.Length {
+	if v.IsDraft || int64(len(v.Bytes)) < v.Length {
 		part = slices.Clone(part) // a reply that waits for its client must not keep the whole value in memory
 	}
 	return command.Bulk(part)
@@ -104,17 +104,9 @@ func setRange(tx *command.Tx, c *command.Call) command.Reply {
 	if err := c.Env.CheckLength(min(offset, proto.MaxBulk) + int64(len(part))); err != nil {
 		return tx.Fail(err)
 	}
-	v := grown(old, int(offset)+len(part))
-	copy(v[offset:], part)
-	tx.Replace(v)
-	return command.Int(int64(len(v)))
-}
-
-// grown returns a copy of a value, padded with zeros to at least size bytes.
-func grown(value []byte, size int) []byte {
-	out := make([]byte, max(len(value), size))
-	copy(out, value)
-	return out
+	size := max(len(old), int(offset)+len(part))
+	tx.Patch(version.LastWriter, size, func(v []byte) { copy(v[offset:], part) })
+	return command.Int(int64(size))
 }
 
 // bytesOf returns the bytes to load for a range. If the command's arguments are invalid, the
