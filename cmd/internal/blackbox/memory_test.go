@@ -93,7 +93,7 @@ func TestCostlyTransactionsAreRefused(t *testing.T) {
 					t.Fatalf("%s after %s at n%d: %v", kind, first, n, err)
 				}
 				s.want(int64(0), "EXISTS", first, "{a}0")
-				s.want("\x00", "GETRANGE", "{a}large", 0, 0)
+				s.want(int64(size+1), "STRLEN", "{a}large")
 				s.wantBounded(mostFiles, plannedMiB)
 			}
 		}
