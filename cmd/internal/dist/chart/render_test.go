@@ -12,7 +12,7 @@ import (
 var everything = []string{
 	"--set=auth.existingSecret=credentials,http.auth=true",
 	"--set=tls.clients.existingSecret=clients,tls.clients.authClients=yes,tls.peers.existingSecret=peers",
-	"--set=clusterView.enabled=true,sentinel.enabled=true,sentinel.masterName=carts",
+	"--set=clusterView.enabled=true,clusterView.replicaPorts=true,sentinel.enabled=true,sentinel.masterName=carts",
 	"--set=backup.existingClaim=backups,monitoring.serviceMonitor.enabled=true",
 }
 
@@ -156,11 +156,13 @@ func TestValuesBecomeFlags(t *testing.T) {
 	args := render(t,
 		`--set-json=config={"max-clients": 1000000, "redis-config": ["a 1", "b 2"], "http-auth": true}`,
 		"--set=backup.s3.url=s3://a/b,backup.schedule=0 3 * * *",
+		"--set=clusterView.enabled=true,clusterView.replicaPorts=true",
 		"--set=site.name=west,site.founder=a,site.join={a:1,b:2},site.podDomain=west.example,auth.existingSecret=c",
 	).nodeContainer().Args
 	for _, want := range []string{
 		"--max-clients=1000000", "--redis-config=a 1", "--redis-config=b 2", "--http-auth=true",
 		"--backup-to=s3://a/b", "--backup-schedule=0 3 * * *", "--s3-instance-role",
+		"--cluster-replica-addr=0.0.0.0:19379,0.0.0.0:20379",
 		"--site=west", "--first-nodes=a-0,a-1,a-2", "--advertise-host=$(POD_NAME).west.example",
 		"--join=dynaring-headless." + domain + ":7379,a:1,b:2",
 	} {

@@ -60,11 +60,14 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 - {name: tls-sentinel, port: 26380, flag: tls-sentinel-addr, open: {{ and $tls $sentinel }}}
 {{- end }}
 
-{{/* The replica ports that Sentinels list, likewise. They are the defaults, and so need no flag. */}}
+{{/* The replica ports, likewise. Those that Sentinels list are the defaults, and so need no flag. */}}
 {{- define "dynaring.replicaPorts" -}}
 {{- range include "dynaring.clientPorts" . | fromYamlArray }}
 {{- if and .open (hasSuffix "redis" .name) $.Values.sentinel.enabled }}
 - {name: {{ replace "redis" "replica" .name }}, port: {{ add (int .port) 12000 }}}
+{{- else if and .open (hasSuffix "cluster" .name) $.Values.clusterView.replicaPorts }}
+- {name: {{ .name }}-r1, port: {{ add (int .port) 10000 }}}
+- {name: {{ .name }}-r2, port: {{ add (int .port) 11000 }}}
 {{- end }}
 {{- end }}
 {{- end }}

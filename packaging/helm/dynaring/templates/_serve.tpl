@@ -37,6 +37,9 @@ so that it never founds a cluster of its own.
 - --peer-addr=0.0.0.0:16379
 {{- range include "dynaring.clientPorts" . | fromYamlArray }}
 - --{{ .flag }}={{ .open | ternary (print "0.0.0.0:" (int .port)) "off" }}
+{{- if and .open (hasSuffix "cluster" .name) $.Values.clusterView.replicaPorts }}
+- --{{ .name }}-replica-addr=0.0.0.0:{{ add (int .port) 10000 }},0.0.0.0:{{ add (int .port) 11000 }}
+{{- end }}
 {{- end }}
 {{- if .Values.sentinel.enabled }}
 - {{ print "--sentinel-name=" .Values.sentinel.masterName | quote }}
