@@ -42,7 +42,7 @@ func redirect(b *batch, r *dispatch.Command, args [][]byte) error {
 	leader := t.Leader(slot)
 	if serves && slotsOutdated(b.Session, t) {
 		leader = &t.Nodes[t.Self]
-	} else if serves || leader == &t.Nodes[t.Shard(b.ss.ReplicaPort)] {
+	} else if serves || t.InShard(b.ss.ReplicaPort, slot) {
 		return nil
 	}
 	return command.Fault(fmt.Sprintf("MOVED %d %s", slot, leader.Addr()))

@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/pubsub"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // publish returns the command that publishes on channels of a kind. It answers how many
@@ -36,11 +37,19 @@ func pubsubChannels(op byte) dispatch.Handler {
 	}
 }
 
+// askSubscriptions asks the nodes that the client sees. Cluster clients add up the answers of all
+// addresses, so only its master port answers for a node.
+func askSubscriptions(c *dispatch.Caller, question []byte, each func(parts [][]byte)) {
+	if c.Session.ReplicaPort == topology.MasterPort {
+		c.AskNodes(c.Server.Hub, question, each)
+	}
+}
+
 // subscribedNames asks the nodes for names of channels or patterns, and returns them sorted and
 // without duplicates.
 func subscribedNames(c *dispatch.Caller, op byte, parts [][]byte) []string {
 	seen := map[string]struct{}{}
-	c.AskNodes(c.Server.Hub, broadcast.Message(op, parts...), func(names [][]byte) {
+	askSubscriptions(c, broadcast.Message(op, parts...), func(names [][]byte) {
 		for _, name := range names {
 			seen[string(name)] = struct{}{}
 		}
@@ -55,7 +64,7 @@ func pubsubNumSub(op byte) dispatch.Handler {
 		reply := make([]any, 2*len(channels))
 		sums := make([]int64, len(channels))
 		if len(channels) > 0 {
-			c.AskNodes(c.Server.Hub, broadcast.Message(op, channels...), func(counts [][]byte) {
+			askSubscriptions(c, broadcast.Message(op, channels...), func(counts [][]byte) {
 				for i := range min(len(counts), len(sums)) {
 					sums[i] += broadcast.Number(counts[i])
 				}

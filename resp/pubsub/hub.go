@@ -30,6 +30,7 @@ type Hub struct {
 type Subscriber struct {
 	Out  *output.Outbox
 	View topology.View
+	Port topology.Port // of the cluster view
 }
 
 // NewHub returns a hub without subscribers.

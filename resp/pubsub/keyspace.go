@@ -44,16 +44,16 @@ func (h *Hub) WantedEvents(classes wire.Events) wire.Events {
 }
 
 // PublishEvent delivers an event to this node's subscribers, if classes, the setting
-// notify-keyspace-events, includes it. Subscribers on the cluster view get it only if this node
-// leads the key's slot, as in a Redis Cluster, where each node publishes the events of its own
+// notify-keyspace-events, includes it. Subscribers on the cluster view get it only if the key
+// is in their port's shard, as in a Redis Cluster, where each node publishes the events of its own
 // keys.
-func (h *Hub) PublishEvent(e *wire.Event, classes wire.Events, leadsSlot func(uint16) bool) {
+func (h *Hub) PublishEvent(e *wire.Event, classes wire.Events, slots func() *topology.SlotTable) {
 	if classes&e.Class == 0 {
 		return
 	}
-	leads := leadsSlot(e.Key.Slot)
+	t := slots()
 	to := func(s Subscriber, m *output.Message, f match) bool {
-		return (leads || s.View == topology.PlainView) && f.deliver(s, m)
+		return (s.View == topology.PlainView || t == nil || t.InShard(s.Port, e.Key.Slot)) && f.deliver(s, m)
 	}
 	db := strconv.Itoa(int(e.Key.DB)) + "__:"
 	if classes&command.EventKeyspace != 0 {

@@ -58,7 +58,9 @@ type Client struct {
 }
 
 // Subscriber returns the client as publish/subscribe knows it.
-func (c *Client) Subscriber() pubsub.Subscriber { return pubsub.Subscriber{Out: c.Out, View: c.View} }
+func (c *Client) Subscriber() pubsub.Subscriber {
+	return pubsub.Subscriber{Out: c.Out, View: c.View, Port: c.ReplicaPort}
+}
 
 // SetInput publishes how many bytes of an unfinished command the read buffer holds, and how many
 // more fit into it.

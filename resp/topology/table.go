@@ -130,8 +130,8 @@ func (t *SlotTable) FindNode(id string) int {
 	})
 }
 
-// Leads reports whether this node leads a slot.
-func (t *SlotTable) Leads(slot uint16) bool { return t.Leader(slot) == &t.Nodes[t.Self] }
+// InShard reports whether a slot belongs to the shard that a port of this node is in.
+func (t *SlotTable) InShard(p Port, slot uint16) bool { return t.Leader(slot) == &t.Nodes[t.Shard(p)] }
 
 // LostLeaderSince reports whether a node that led slots in an earlier table is now down or gone.
 func (t *SlotTable) LostLeaderSince(before *SlotTable) bool {

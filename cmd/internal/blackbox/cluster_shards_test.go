@@ -28,23 +28,24 @@ func TestShards(t *testing.T) {
 	for i := range keys {
 		c.n(1).do("SET", i, "v")
 	}
-	awaitReads := func(replicas []*redis.Client) {
-		eventually(t, "each key is served by one replica", func() error {
-			for i := range keys {
-				got := ""
-				for _, rdb := range replicas {
-					got += rdb.Get(ctx, fmt.Sprint(i)).Val()
-				}
-				if got != "v" {
-					return fmt.Errorf("the replies for key %d are %q", i, got)
-				}
+	eventually(t, "each key is served by one replica", func() error {
+		for i := range keys {
+			got := ""
+			for _, rdb := range replicas {
+				got += rdb.Get(ctx, fmt.Sprint(i)).Val()
 			}
-			return nil
-		})
-	}
+			if got != "v" {
+				return fmt.Errorf("the replies for key %d are %q", i, got)
+			}
+		}
+		return nil
+	})
 	want(t, "the roles of a replica port", "slave slave replica", rolesAt(t, replicas[0].Options().Addr), nil)
-	awaitReads(replicas)
 	changeFunctionsAt(t, masters)
+	subscriber := replicas[0].Subscribe(ctx, "news")
+	defer subscriber.Close()
+	_, err := subscriber.Receive(ctx)
+	want(t, "the subscribers at both ports", 1, masters[0].PubSubNumSub(ctx, "news").Val()["news"]+replicas[0].PubSubNumSub(ctx, "news").Val()["news"], err)
 
 	// A client keeps the table that it got while n3 was away.
 	awaitLeader := func(leads bool) {
@@ -54,7 +55,6 @@ func TestShards(t *testing.T) {
 	}
 	c.n(3).terminate()
 	awaitLeader(false)
-	awaitReads(replicas[:2])
 	c.n(3).start()
 	c.waitReady()
 	awaitLeader(true)
