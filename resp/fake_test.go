@@ -406,16 +406,18 @@ func (n *fakeNode) ScanPage(_ context.Context, _ int, db uint8, prefix []byte, f
 		}
 	}
 	for _, k := range n.live(wire.OnlyDB(db)) {
-		if !bytes.HasPrefix(k.Key, prefix) || k.Slot < from.Slot || k.Slot == from.Slot && from.After != nil && bytes.Compare(k.Key, from.After) <= 0 {
+		if k.Slot < from.Slot || k.Slot == from.Slot && from.After != nil && bytes.Compare(k.Key, from.After) <= 0 {
 			continue
 		}
 		if k.Slot > last {
 			break
 		}
-		if len(page.Keys) == limit {
+		if limit--; limit < 0 { // keys without the prefix end a page too, as at a replica
 			return page, nil
 		}
-		page.Keys, page.Kinds = append(page.Keys, k), append(page.Kinds, version.String)
+		if bytes.HasPrefix(k.Key, prefix) {
+			page.Keys, page.Kinds = append(page.Keys, k), append(page.Kinds, version.String)
+		}
 		page.Next = keyspace.Position{Slot: k.Slot, After: k.Key}
 	}
 	page.Done = true
