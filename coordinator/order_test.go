@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -199,5 +200,32 @@ func TestSetPassesLockOfFrozenNode(t *testing.T) {
 			}
 			return frozen
 		})
+	})
+}
+
+// A peer answers an MGET with the second of two SETs, but lacks the first.
+func TestReadOfOneSlotHasOneMoment(t *testing.T) {
+	ordered(t, func(r *rig, do func(*node, string) string, leader, second, third *node) {
+		for _, lagging := range []*node{second, third} {
+			var writer sync.WaitGroup
+			var missed atomic.Bool
+			r.setFate(func(_, to string, kind uint8) (f fate) {
+				if kind == peer.KindRead {
+					f.delay = 100 * time.Millisecond
+				}
+				f.loseRequest = kind == peer.KindApply && to == lagging.name && !missed.Swap(true)
+				return f
+			})
+			v := lagging.name
+			writer.Go(func() {
+				time.Sleep(time.Millisecond)
+				do(leader, "SET k "+v)
+				do(leader, "SET {k}later "+v)
+			})
+			got := do(leader, "MGET k {k}later|GET k")
+			if writer.Wait(); got != v+" "+v+" "+v {
+				t.Errorf("while %s lags, the reads see %q", v, got)
+			}
+		}
 	})
 }

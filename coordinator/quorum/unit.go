@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/keyage"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -15,6 +16,28 @@ import (
 const commitPoll = time.Millisecond
 
 const errCommitIsLate = command.Fault("NOQUORUM a transaction on these keys has not finished its commit in time, try again")
+
+// widenUnits makes a unit of each ordered read that shares its slot with one. They are read again by one rule, and so keep their order.
+func (d *readDriver) widenUnits() {
+	if !d.hasUnits {
+		return
+	}
+	var slots SlotSet
+	for n := range d.items {
+		if d.items[n].inUnit {
+			slots.Add(d.items[n].key.Slot)
+		}
+	}
+	for n := range d.items {
+		it := &d.items[n]
+		it.inUnit = it.inUnit || it.ordered && it.leader == "" && slots.Has(it.key.Slot)
+	}
+}
+
+// hasChanged reports whether the key of an ordered item may have been written since the read began.
+func (d *readDriver) hasChanged(n int32) bool {
+	return d.items[n].ordered && d.q.replica.KeyAge(d.items[n].key) <= time.Since(d.began)+keyage.Least
+}
 
 // rereadUnits reads those units among a group's items again that may have seen a part of a transaction.
 // It is called once more if the peers' answers differ: they can have a part of a later transaction.
@@ -28,7 +51,7 @@ func (d *readDriver) rereadUnits(g *readGroup) {
 		for to = from; to < len(g.items) && d.items[g.items[to]].inUnit && d.items[g.items[to]].key.Slot == slot; to++ {
 			size += footprint(d.items[g.items[to]].local)
 		}
-		if to-from > 1 && size <= d.q.replica.Knobs.AnswerBytes {
+		if (to-from > 1 || to > from && d.items[g.items[from]].ordered) && size <= d.q.replica.Knobs.AnswerBytes {
 			d.rereadUnit(g, slot, from, to)
 			continue
 		}
@@ -42,7 +65,7 @@ func (d *readDriver) rereadUnits(g *readGroup) {
 }
 
 // rereadUnit reads the unit g.items[from:to] again, at one moment, if a transaction has become visible
-// since it was last read.
+// since it was last read, or one of its keys has changed.
 //
 // A two-phase commit goes to all owners at once, so repair or a peer's answer can bring one of its writes
 // while the others are only prepared here. The transaction is then past its commit point, and the unit
@@ -50,7 +73,7 @@ func (d *readDriver) rereadUnits(g *readGroup) {
 func (d *readDriver) rereadUnit(g *readGroup, slot uint16, from, to int) {
 	for late := false; !late; late = time.Now().After(d.Last) {
 		prepared := d.q.opts.Locks.PreparedWrites(slot) // first: a transaction that has left these is in the seqlock
-		if d.q.replica.MayBeTorn(g.stamp) {
+		if d.q.replica.MayBeTorn(g.stamp) || slices.ContainsFunc(g.items[from:to], d.hasChanged) {
 			d.q.replica.ReadOnLane(slot, func() {
 				prepared = d.q.opts.Locks.PreparedWrites(slot)
 				for at := from; at < to; at++ {
