@@ -22,18 +22,20 @@ type Replica struct {
 	Node, Master int // indexes in SlotTable.Nodes
 }
 
-// AssignReplicas fills in Replicas. The nodes that lead slots form a circle in which the zones take
+// AssignReplicas fills in Replicas. The members form a circle in which the zones take
 // turns, and a node's k-th replica port joins the shard of the k-th node before it. So shards get equally
-// many replicas, in other zones if these are equally large, and a failure affects only its neighbours.
+// many replicas, in other zones if these are equally large.
+//
+// A node that leads no slots keeps its place, so that its failure and return move no replica to another shard.
+// Redisson finds a shard by one of its former slots. If a returning master has just taken that slot, it
+// removes the replica from the wrong shard, and reads from it for ever.
 func (t *SlotTable) AssignReplicas() {
-	var circle []int
+	circle, leads := make([]int, len(t.Nodes)), make([]bool, len(t.Nodes))
 	turn, inZone := make([]int, len(t.Nodes)), map[string]int{}
 	for i, n := range t.Nodes {
 		turn[i] = inZone[n.Zone]
 		inZone[n.Zone]++
-		if len(t.Led(i)) > 0 {
-			circle = append(circle, i)
-		}
+		circle[i], leads[i] = i, len(t.Led(i)) > 0
 	}
 	slices.SortFunc(circle, func(a, b int) int {
 		return cmp.Or(cmp.Compare(turn[a], turn[b]), cmp.Compare(t.Nodes[a].Zone, t.Nodes[b].Zone))
@@ -41,7 +43,7 @@ func (t *SlotTable) AssignReplicas() {
 	for at, master := range circle {
 		for k := range len(circle) - 1 {
 			node := circle[(at+1+k)%len(circle)]
-			if ports := t.Nodes[node].ReplicaPorts; k < len(ports) {
+			if ports := t.Nodes[node].ReplicaPorts; k < len(ports) && leads[node] && leads[master] {
 				t.Replicas = append(t.Replicas, Replica{&ports[k], node, master})
 			}
 		}

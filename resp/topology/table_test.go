@@ -44,6 +44,24 @@ func TestShardsSpanZones(t *testing.T) {
 	})
 }
 
+// A failure takes away the replicas of the failed node and of its shard. All others stay where they are.
+func TestReplicasKeepTheirShards(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var nodes []SlotNode
+		var all []int
+		for i := range rapid.IntRange(3, 6).Draw(t, "size") {
+			nodes, all = append(nodes, SlotNode{ReplicaPorts: make([]Endpoint, 2)}), append(all, i)
+		}
+		up := rapid.SliceOfN(rapid.SampledFrom(all), 1, 8).Draw(t, "leaders")
+		want := slices.DeleteFunc(tableOf(nodes, all).Replicas, func(r Replica) bool {
+			return !slices.Contains(up, r.Node) || !slices.Contains(up, r.Master)
+		})
+		if got := tableOf(nodes, up).Replicas; !slices.Equal(got, want) {
+			t.Fatalf("the replicas are %v, want %v", got, want)
+		}
+	})
+}
+
 // However leaders change, a port covers exactly the slots that it has had since a client got its table.
 // So a walk by that table is complete. The epoch grows exactly when the node gains slots.
 func TestPortsRememberTheirSlots(t *testing.T) {

@@ -30,7 +30,7 @@ import (
 //   - An address has one ID, is in one shard, and never changes its role.
 //   - CLUSTER SLOTS, SHARDS and NODES agree, at all nodes that see the same failures.
 //   - Each port says the same of itself in ROLE, INFO and CLUSTER MYID.
-//   - All shards have equally many replicas, on other nodes.
+//   - While all members lead slots, all shards have equally many replicas, on other nodes.
 //   - connected_slaves is what WAIT answers.
 func TestRedisRules(t *testing.T) {
 	a, err := admin.New(admin.Options{Node: silentNode{}, Now: time.Now})
@@ -52,7 +52,7 @@ func TestRedisRules(t *testing.T) {
 			}
 			table := s.newTable(m.Name, nil)
 			shown := port{t, commands, table, topology.MasterPort}.check()
-			shown.checkSpread(t, replicas)
+			shown.checkSpread(t, replicas, len(table.Nodes))
 			if s.health[i] == route.Healthy {
 				if common != nil && !maps.Equal(shown, common) {
 					t.Fatalf("%s shows %v, and another node %v", m.Name, shown, common)
@@ -129,7 +129,7 @@ func (s shards) replicasOf(master string) (addrs []string) {
 	return addrs
 }
 
-func (s shards) checkSpread(t *rapid.T, ports int) {
+func (s shards) checkSpread(t *rapid.T, ports, members int) {
 	masters := slices.DeleteFunc(slices.Sorted(maps.Keys(s)), func(addr string) bool { return s[addr].slots == "" })
 	for _, master := range masters {
 		hosts := map[string]bool{}
@@ -137,7 +137,7 @@ func (s shards) checkSpread(t *rapid.T, ports int) {
 			host, _ := hostPort(addr)
 			hosts[host] = true
 		}
-		if len(hosts) != min(1+ports, len(masters)) {
+		if len(hosts) != 1+len(s.replicasOf(master)) || len(hosts) < min(1+ports, members)-(members-len(masters)) || len(hosts) > 1+ports {
 			t.Fatalf("%s, one of %d masters, has the replicas %v", master, len(masters), s.replicasOf(master))
 		}
 	}
