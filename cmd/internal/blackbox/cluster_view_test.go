@@ -312,6 +312,7 @@ func movedTo(err error) (addr string, ok bool) {
 // down.
 func TestRedisClusterTools(t *testing.T) {
 	t.Parallel()
+	schedule(t, few) // a node that a crowd starves is ejected, and then is no master
 	cli, bench := needClient(t, "redis-cli"), needClient(t, "redis-benchmark")
 	c := startCluster(t, 5)
 	port := strconv.Itoa(c.n(2).port + 3000)
