@@ -51,18 +51,18 @@ func sentinelLibraries(t *testing.T) []sentinelLibrary {
 	ruby := needClient(t, "ruby", "-e", "require 'redis'")
 	php := needClient(t, "php", "-r", "require 'Predis/Autoloader.php';")
 	inGo := filepath.Join(t.TempDir(), "sentinel")
-	if out, err := exec.Command("go", "build", "-o", inGo, at("go/sentinel.go")).CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-o", inGo, at("go/failover.go")).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	return []sentinelLibrary{
-		{name: "redis-py", command: []string{python, at("py/sentinel.py")}},
-		{name: "ioredis", command: []string{node, at("js/sentinel.mjs"), "ioredis"}},
-		{name: "node-redis", command: []string{node, at("js/sentinel.mjs"), "node-redis"}},
+		{name: "redis-py", command: []string{python, at("py/failover.py")}},
+		{name: "ioredis", command: []string{node, at("js/failover.mjs"), "ioredis"}},
+		{name: "node-redis", command: []string{node, at("js/failover.mjs"), "node-redis"}},
 		{name: "go-redis", command: []string{inGo, "go-redis"}},
 		{name: "rueidis", command: []string{inGo, "rueidis"}},
-		{name: "redis-rb", command: []string{ruby, at("ruby/sentinel.rb")}},
-		{name: "Predis", command: []string{php, at("php/sentinel.php")}},
-		{name: "BullMQ", command: []string{node, at("js/sentinel.mjs"), "bullmq"}, blocks: time.Second},
+		{name: "redis-rb", command: []string{ruby, at("ruby/failover.rb")}},
+		{name: "Predis", command: []string{php, at("php/failover.php")}},
+		{name: "BullMQ", command: []string{node, at("js/failover.mjs"), "bullmq"}, blocks: time.Second},
 		// Celery pops a task before it records it as unacknowledged, and the four tasks that it
 		// prefetches come back only after the visibility timeout.
 		{name: "Celery", command: []string{python, at("py/sentinel_tasks.py")}, blocks: time.Second, mayLose: 5},

@@ -1,6 +1,6 @@
 // The parts of go-redis and rueidis in TestSentinelFailover: see sentinel_test.go.
 //
-// usage: sentinel go-redis|rueidis SETTINGS
+// usage: failover go-redis|rueidis SETTINGS
 package main
 
 import (

@@ -1,6 +1,6 @@
 <?php
 // Predis's part of TestSentinelFailover: see sentinel_test.go.
-// usage: php sentinel.php SETTINGS
+// usage: php failover.php SETTINGS
 
 require 'Predis/Autoloader.php';
 Predis\Autoloader::register();

@@ -1,5 +1,5 @@
 // The parts of ioredis, node-redis and BullMQ in TestSentinelFailover: see sentinel_test.go.
-// usage: node sentinel.mjs ioredis|node-redis|bullmq SETTINGS
+// usage: node failover.mjs ioredis|node-redis|bullmq SETTINGS
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import Redis from "ioredis";

@@ -1,6 +1,6 @@
 """redis-py's part of TestSentinelFailover: see sentinel_test.go.
 
-usage: sentinel.py SETTINGS
+usage: failover.py SETTINGS
 """
 
 import itertools

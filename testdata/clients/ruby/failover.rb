@@ -1,5 +1,5 @@
 # redis-rb's part of TestSentinelFailover: see sentinel_test.go.
-# usage: ruby sentinel.rb SETTINGS
+# usage: ruby failover.rb SETTINGS
 require "json"
 require "openssl"
 require "redis"
