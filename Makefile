@@ -122,7 +122,7 @@ compile: ## Fill Go's cache for make test
 compile-race: ## Fill Go's cache for make race
 	$(ROOMY) go build -race $(CORE)
 
-deps: ## Install the programs that some tests need: with apt-get, npm and micromamba, as far as they are there
+deps: ## Install the programs that some tests need: with apt-get, npm, Maven, pip and micromamba, as far as they are there
 	testdata/install-deps.sh
 
 # go tool would ignore GOFLAGS, and compile the standard library again for staticcheck.
@@ -130,6 +130,12 @@ lint: ## gofmt, go vet and staticcheck
 	gofmt -d .
 	$(ROOMY) go build -o bin/staticcheck honnef.co/go/tools/cmd/staticcheck
 	export $(ROOMY); for module in . $(MODULES); do (cd $$module; go vet ./...; '$(CURDIR)/bin/staticcheck' ./...); done
+
+CLIENTS := testdata/clients
+lint-clients: ## javac's warnings, ruff and mypy, for the drivers of make clients: needs make deps
+	javac -Xlint:all -Werror -proc:none -cp 'bin/clients/java/*' -d bin/clients/classes $(CLIENTS)/java/*/*.java $(CLIENTS)/examples/*.java
+	for check in check 'format --diff'; do bin/clients/py/bin/ruff $$check --no-cache $(CLIENTS)/py/libraries.py; done
+	bin/clients/py/bin/mypy --strict --allow-untyped-calls --cache-dir bin/clients/mypy $(CLIENTS)/py/libraries.py
 
 # Vet compiles all dependencies. Those for macOS never run, so they are not optimized.
 lint-darwin: ## go vet for macOS
@@ -212,6 +218,11 @@ scale: ## Rings and gossip of a cluster of MEMBERS (1000), as in docs/design/rin
 
 gray: ## Have one of three or five real nodes fail in each of many ways, briefly and for good, and print the tables of docs/design/failures.md: needs root, and twenty minutes
 	DYNARING_TEST_LEVEL=long go test -vet=off -count=1 -v -timeout 1h -run '^Test(Hiccups|GrayFailure)$$' $(BLACKBOX)
+
+clients: deps lint-clients ## Put every client library (or ONLY some, as in Jedis|fred) through failures of three and five nodes, and of Redis, and print the table of docs/guide/libraries.md: needs cargo
+	cd $(CLIENTS)/rust; cargo fmt --check; cargo clippy -q --locked --all-targets --target-dir '$(CURDIR)/bin/clients/rust' -- -D warnings
+	DYNARING_TEST_LEVEL=long DYNARING_TEST_PROGRAMS=required DYNARING_TEST_LIBRARIES='$(ONLY)' \
+	  go test -vet=off -count=1 -v -timeout 1h -run '^Test(Libraries|ExampleFiles)$$' $(BLACKBOX)
 
 versions: ## How many versions reads see while nodes fail, for VERSIONTIME (10m)
 	DYNARING_TEST_VERSIONS=$(VERSIONTIME) go test -count=1 -v -timeout 24h -run TestVersionsSeen $(BLACKBOX)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the programs that some tests need, where they are missing: from Debian (with root or
-# sudo), from npm, and from conda-forge (with micromamba). It installs whatever it can, and then fails
+# sudo), with npm, Maven and pip, and from conda-forge (with micromamba). It installs whatever it can, and then fails
 # if something is still missing. Package storage/testenv finds the programs.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
@@ -27,6 +27,9 @@ debian redis-server test -x /usr/bin/redis-server
 debian python3-redis /usr/bin/python3 -c 'import redis'
 debian python3-celery /usr/bin/python3 -c 'import celery'
 debian python3-django-redis /usr/bin/python3 -c 'import django_redis'
+debian python3-venv python3 -c 'import ensurepip'
+debian default-jdk-headless has javac
+debian maven has mvn
 debian nodejs has node
 debian libc6-dev test -e /usr/include/stdlib.h
 debian libhiredis-dev test -e /usr/include/hiredis/hiredis.h
@@ -64,6 +67,18 @@ js=testdata/clients/js
 [ $js/node_modules/.package-lock.json -nt $js/package-lock.json ] ||
   { has npm && retry npm ci --prefix $js --no-audit --no-fund --loglevel=error; } ||
   missing+=("with npm: the clients in $js")
+
+# pinned FILE INSTALLER fills a folder in bin/clients, unless the copy of FILE there is up to date.
+pinned() {
+  local file=testdata/clients/$1 copy=$PWD/bin/clients/$1
+  cmp -s "$file" "$copy" || { rm -rf "${copy%/*}" && retry "$2" "$file" "${copy%/*}" && cp "$file" "$copy"; }
+}
+copy_jars() {
+  timeout 10m mvn -B -q -U -f "$1" org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies -DoutputDirectory="$2"
+}
+create_venv() { python3 -m venv "$2" && timeout 10m "$2/bin/pip" install -q --disable-pip-version-check -r "$1"; }
+has mvn && pinned java/pom.xml copy_jars || missing+=("with Maven: the clients for Java")
+has python3 && pinned py/requirements.txt create_venv || missing+=("with pip: the current clients for Python")
 
 # conda PACKAGE PROGRAM installs what Debian lacks, in a folder of its own.
 create_environment() { rm -rf "$1" && timeout 10m micromamba create -y -q -p "$1" --override-channels -c conda-forge "$2"; }

@@ -1,6 +1,7 @@
 package blackbox
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,6 +11,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/fstest"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // block is a fenced code block of a document, with its expected output: the text block after
@@ -106,6 +110,20 @@ func (b block) run(t *testing.T, c *cluster) string {
 			t.Fatalf("%v\n%s", err, out)
 		}
 		cmd = exec.Command(program)
+	case "java":
+		file := filepath.Join(dir, "Example.java")
+		if err := os.WriteFile(file, []byte(code), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		java := javaCommand(t, dir, file)
+		cmd = exec.Command(java[0], java[1:]...)
+	case "rust":
+		testenv.Long(t) // the crates compile for a minute
+		if err := errors.Join(os.CopyFS(filepath.Join(dir, "rust"), os.DirFS(clientFile("rust"))),
+			os.CopyFS(dir, fstest.MapFS{"examples/redis-rs.rs": {Data: []byte(code)}})); err != nil {
+			t.Fatal(err)
+		}
+		cmd = exec.Command(filepath.Join(buildCrate(t, filepath.Join(dir, "rust"), "--examples"), "examples", "redis-rs"))
 	}
 	stdout, err := os.Create(filepath.Join(dir, "stdout"))
 	if err != nil {
@@ -172,7 +190,7 @@ func TestDocuments(t *testing.T) {
 func TestExampleFiles(t *testing.T) {
 	t.Parallel()
 	const dir, want = "testdata/clients/examples", "2 bread,milk\n"
-	languages := map[string]string{".go": "go", ".mjs": "javascript", ".php": "php", ".rb": "ruby", ".c": "c"}
+	languages := map[string]string{".go": "go", ".mjs": "javascript", ".php": "php", ".rb": "ruby", ".c": "c", ".java": "java", ".rs": "rust"}
 	files, err := os.ReadDir(filepath.Join(root, dir))
 	if err != nil {
 		t.Fatal(err)

@@ -2,24 +2,29 @@ package blackbox
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
 // sentinelLibrary is a program in testdata/clients that works through Sentinel, with the settings
-// of docs/guide/sentinel.md. Its last argument is its sentinelSettings. Ten times a second, until
+// of docs/guide/sentinel.md. Its last argument is its sentinelSettings. In each round, until
 // it is killed, it adds the next number N to a set, or sends it to a job queue. It prints
 // "acked N" or "failed REASON", and the worker of a job queue prints "done N". Those in
-// JavaScript and PHP also read from the nodes that SENTINEL REPLICAS lists.
+// JavaScript and PHP also read from the nodes that SENTINEL REPLICAS lists. A result that
+// should not be possible is printed as "wrong REASON".
 type sentinelLibrary struct {
 	name    string
 	command []string
@@ -36,6 +41,19 @@ type sentinelSettings struct {
 	Password  string         `json:"password"`
 	CA        string         `json:"ca"`  // the certificate file to trust; "": no TLS
 	Key       string         `json:"key"` // the set, or the prefix of a job queue
+	Rows      []clientRow    `json:"rows"`
+	Pause     int64          `json:"pause"` // between rounds, in milliseconds
+}
+
+// clientRow is a library in one mode. A program that is given several runs them side by side, and
+// begins each line with "@NAME ".
+type clientRow struct {
+	Name    string         `json:"name"`
+	Library string         `json:"library"`
+	Mode    string         `json:"mode"`    // plain, Sentinel or cluster
+	Variant string         `json:"variant"` // such as replicas or cache
+	Nodes   []sentinelAddr `json:"nodes"`   // at the mode's port
+	Keys    []string       `json:"keys"`    // the sets, which take turns
 }
 
 type sentinelAddr struct {
@@ -43,37 +61,41 @@ type sentinelAddr struct {
 	Port int    `json:"port"`
 }
 
+// Celery pops a task before it records it as unacknowledged, and the four tasks that it
+// prefetches come back only after the visibility timeout.
+const celeryMayLose = 5
+
 func sentinelLibraries(t *testing.T) []sentinelLibrary {
 	t.Helper()
-	at := func(file string) string { return filepath.Join(root, "testdata", "clients", file) }
 	python := needClient(t, "/usr/bin/python3", "-c", "import celery, redis")
 	node := needClient(t, "node", "--input-type=module", "-e", "import 'ioredis'; import 'redis'; import 'bullmq'")
 	ruby := needClient(t, "ruby", "-e", "require 'redis'")
 	php := needClient(t, "php", "-r", "require 'Predis/Autoloader.php';")
-	inGo := filepath.Join(t.TempDir(), "sentinel")
-	if out, err := exec.Command("go", "build", "-o", inGo, at("go/failover.go")).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	inGo := buildGo(t)[0]
 	return []sentinelLibrary{
-		{name: "redis-py", command: []string{python, at("py/failover.py")}},
-		{name: "ioredis", command: []string{node, at("js/failover.mjs"), "ioredis"}},
-		{name: "node-redis", command: []string{node, at("js/failover.mjs"), "node-redis"}},
+		{name: "redis-py", command: []string{python, clientFile("py/failover.py")}},
+		{name: "ioredis", command: []string{node, clientFile("js/failover.mjs"), "ioredis"}},
+		{name: "node-redis", command: []string{node, clientFile("js/failover.mjs"), "node-redis"}},
 		{name: "go-redis", command: []string{inGo, "go-redis"}},
 		{name: "rueidis", command: []string{inGo, "rueidis"}},
-		{name: "redis-rb", command: []string{ruby, at("ruby/failover.rb")}},
-		{name: "Predis", command: []string{php, at("php/failover.php")}},
-		{name: "BullMQ", command: []string{node, at("js/failover.mjs"), "bullmq"}, blocks: time.Second},
-		// Celery pops a task before it records it as unacknowledged, and the four tasks that it
-		// prefetches come back only after the visibility timeout.
-		{name: "Celery", command: []string{python, at("py/sentinel_tasks.py")}, blocks: time.Second, mayLose: 5},
+		{name: "redis-rb", command: []string{ruby, clientFile("ruby/failover.rb")}},
+		{name: "Predis", command: []string{php, clientFile("php/failover.php")}},
+		{name: "BullMQ", command: []string{node, clientFile("js/failover.mjs"), "bullmq"}, blocks: time.Second},
+		{name: "Celery", command: []string{python, clientFile("py/sentinel_tasks.py")}, blocks: time.Second, mayLose: celeryMayLose},
 	}
 }
 
 // sentinelApp is a running sentinelLibrary.
 type sentinelApp struct {
 	sentinelLibrary
-	load   *load
-	key    string
+	load *load
+	row  clientRow
+	*appProcess
+}
+
+// appProcess is the process of one or more sentinelApps.
+type appProcess struct {
+	input  io.Writer
 	exited chan struct{}
 
 	mu    sync.Mutex
@@ -83,6 +105,7 @@ type sentinelApp struct {
 // printedLine is a line of a program's output.
 type printedLine struct {
 	at         time.Duration
+	row        string // its name; "": the line is of the whole process
 	kind, rest string // the first word, and what follows it
 }
 
@@ -113,12 +136,19 @@ func startSentinelApps(l *load, libraries []sentinelLibrary, first *server, ca s
 	return apps
 }
 
-// startSentinelApp runs a program until the test ends.
+// startSentinelApp runs a program in Sentinel mode on the clients' host.
 func startSentinelApp(l *load, library sentinelLibrary, settings sentinelSettings) *sentinelApp {
+	l.t.Helper()
+	settings.Key, settings.Pause = "app:"+library.name, 100
+	settings.Rows = []clientRow{{Mode: "Sentinel", Nodes: settings.Sentinels, Keys: []string{settings.Key}}}
+	return &sentinelApp{library, l, settings.Rows[0], startAppProcess(l, l.c.n(1).from, library.command, settings)}
+}
+
+// startAppProcess runs a program until the test ends. Without a host, it runs on this machine.
+func startAppProcess(l *load, host *netlab.Host, command []string, settings sentinelSettings) *appProcess {
 	t := l.t
 	t.Helper()
-	a := &sentinelApp{sentinelLibrary: library, load: l, key: "app:" + library.name, exited: make(chan struct{})}
-	settings.Key = a.key
+	a := &appProcess{exited: make(chan struct{})}
 	encoded, err := json.Marshal(settings)
 	if err != nil {
 		t.Fatal(err)
@@ -129,20 +159,36 @@ func startSentinelApp(l *load, library sentinelLibrary, settings sentinelSetting
 	}
 	defer input.Close()
 	// With a process group of its own, the processes that it forks can be killed with it.
-	cmd := exec.Command("setsid", slices.Concat(library.command, []string{string(encoded)})...)
+	if host != nil {
+		command = append([]string{"setsid"}, command...)
+	}
+	cmd := exec.Command(command[0], slices.Concat(command[1:], []string{string(encoded)})...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = t.TempDir(), input, input
 	// Python would parse all of the system's certificates for each connection.
 	cmd.Env = append(os.Environ(), "SSL_CERT_FILE="+os.DevNull)
+	if a.input, err = cmd.StdinPipe(); err != nil {
+		t.Fatal(err)
+	}
 	started := make(chan error, 1)
 	var running sync.WaitGroup
 	running.Go(func() {
-		_ = l.c.n(1).from.Run(cmd, func(err error) { started <- err }) // it never ends by itself
-		close(a.exited)
+		defer close(a.exited)
+		if host != nil {
+			_ = host.Run(cmd, func(err error) { started <- err }) // it never ends by itself
+			return
+		}
+		runtime.LockOSThread() // the process dies with this thread
+		netlab.DieWithParent(cmd)
+		// Linux shares the cores among sessions, so dozens of them would starve the nodes.
+		cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
+		cmd.SysProcAttr.Setpgid = true
+		started <- cmd.Start()
+		_ = cmd.Wait()
 	})
 	if err := <-started; err != nil {
 		t.Fatal(err)
 	}
-	running.Go(func() { a.record(output) })
+	running.Go(func() { a.record(output, l.h.since) })
 	t.Cleanup(func() {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 		_ = cmd.Process.Kill()
@@ -153,21 +199,32 @@ func startSentinelApp(l *load, library sentinelLibrary, settings sentinelSetting
 }
 
 // record keeps each line of the output with the time of its arrival.
-func (a *sentinelApp) record(output *os.File) {
+func (a *appProcess) record(output *os.File, now func() time.Duration) {
 	for lines := bufio.NewScanner(output); lines.Scan(); {
-		kind, rest, _ := strings.Cut(lines.Text(), " ")
+		row, text := "", lines.Text()
+		if strings.HasPrefix(text, "@") {
+			row, text, _ = strings.Cut(text[1:], " ")
+		}
+		kind, rest, _ := strings.Cut(text, " ")
 		a.mu.Lock()
-		a.lines = append(a.lines, printedLine{a.load.h.since(), kind, rest})
+		a.lines = append(a.lines, printedLine{now(), row, kind, rest})
 		a.mu.Unlock()
 	}
 }
 
 // printed returns the lines of a kind from a time on.
-func (a *sentinelApp) printed(kind string, since time.Duration) []printedLine {
+func (a *sentinelApp) printed(kind string, since time.Duration) (lines []printedLine) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(a.lines), func(p printedLine) bool { return p.kind != kind || p.at < since })
+	for _, p := range a.lines {
+		if p.at >= since && p.kind == kind && a.owns(p) {
+			lines = append(lines, p)
+		}
+	}
+	return lines
 }
+
+func (a *sentinelApp) owns(p printedLine) bool { return p.row == "" || p.row == a.row.Name }
 
 // progress returns the kinds of lines that show that the program works.
 func (a *sentinelApp) progress() []string {
@@ -186,7 +243,7 @@ func (a *sentinelApp) complaints() string {
 	defer a.mu.Unlock()
 	var lines []string
 	for _, p := range a.lines {
-		if p.kind != "" && !slices.Contains(a.progress(), p.kind) { // not the frames of a stack trace
+		if a.owns(p) && p.kind != "" && p.kind[0] != '\t' && !slices.Contains(a.progress(), p.kind) { // not the frames of a stack trace
 			lines = append(lines, p.String())
 		}
 	}
@@ -205,6 +262,9 @@ func (apps sentinelApps) waitForProgress(when string) {
 			case <-a.exited:
 				t.Fatalf("%s has ended:\n%s", a.name, a.complaints())
 			default:
+			}
+			if wrong := a.printed("wrong", 0); wrong != nil {
+				t.Fatalf("%s: %v", a.name, wrong)
 			}
 			for _, kind := range a.progress() {
 				if n := len(a.printed(kind, now)); n < rounds {
@@ -257,9 +317,13 @@ func (a *sentinelApp) wantNothingLost(s *server) {
 	a.load.t.Helper()
 	acked := a.printed("acked", 0)
 	eventually(a.load.t, a.name+" has lost nothing", func() error {
-		found, err := s.rdb().SMembersMap(a.load.t.Context(), a.key).Result()
+		members, err := s.rdb().SUnion(a.load.t.Context(), a.row.Keys...).Result()
 		if err != nil {
 			return err
+		}
+		found := map[string]struct{}{}
+		for _, member := range members {
+			found[member] = struct{}{}
 		}
 		for _, line := range a.printed("done", 0) {
 			found[line.rest] = struct{}{}

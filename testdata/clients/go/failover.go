@@ -1,6 +1,6 @@
-// The parts of go-redis and rueidis in TestSentinelFailover: see sentinel_test.go.
+// The parts of go-redis, rueidis and redigo in TestSentinelFailover and TestLibraries: see sentinel_apps_test.go.
 //
-// usage: failover go-redis|rueidis SETTINGS
+// usage: failover go-redis|rueidis|redigo SETTINGS
 package main
 
 import (
@@ -15,20 +15,28 @@ import (
 	"strconv"
 	"time"
 
+	redigo "github.com/gomodule/redigo/redis"
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
 )
 
 type settings struct {
-	Sentinels []struct {
-		Host string
-		Port int
+	Rows [1]struct {
+		Mode  string
+		Keys  []string
+		Nodes []struct {
+			Host string
+			Port int
+		}
 	}
-	Username, Password, CA, Key string
+	Username, Password, CA string
+	Pause                  int
 }
 
+func (s settings) key(n int) string { return s.Rows[0].Keys[n%len(s.Rows[0].Keys)] }
+
 func (s settings) addrs() (addrs []string) {
-	for _, each := range s.Sentinels {
+	for _, each := range s.Rows[0].Nodes {
 		addrs = append(addrs, net.JoinHostPort(each.Host, strconv.Itoa(each.Port)))
 	}
 	return addrs
@@ -47,34 +55,60 @@ func (s settings) tlsConfig() *tls.Config {
 	return &tls.Config{RootCAs: roots}
 }
 
-func openGoRedis(ctx context.Context, s settings) func(n int) error {
+func connectGoRedis(s settings) redis.Cmdable {
+	switch s.Rows[0].Mode {
+	case "plain":
+		return redis.NewClient(&redis.Options{Addr: s.addrs()[0]})
+	case "cluster":
+		return redis.NewClusterClient(&redis.ClusterOptions{
+			Addrs: s.addrs(), ClusterStateReloadInterval: time.Second, MinRetryBackoff: 500 * time.Millisecond,
+		})
+	}
 	// DialTimeout also has to cover the questions to Sentinels, so it cannot be this short.
 	dialer := &net.Dialer{Timeout: 500 * time.Millisecond}
 	dial := dialer.DialContext
 	if config := s.tlsConfig(); config != nil {
 		dial = (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext
 	}
-	r := redis.NewFailoverClient(&redis.FailoverOptions{
+	return redis.NewFailoverClient(&redis.FailoverOptions{
 		MasterName: "mymaster", SentinelAddrs: s.addrs(),
 		Username: s.Username, Password: s.Password,
 		Dialer: dial, ReadTimeout: 750 * time.Millisecond, MaxRetries: -1, DialerRetries: 1,
 	})
-	return func(n int) error { return r.SAdd(ctx, s.Key, n).Err() }
+}
+
+func openGoRedis(ctx context.Context, s settings) func(n int) error {
+	r := connectGoRedis(s)
+	return func(n int) error { return r.SAdd(ctx, s.key(n), n).Err() }
 }
 
 func openRueidis(ctx context.Context, s settings) func(n int) error {
 	dialer := net.Dialer{Timeout: 500 * time.Millisecond, KeepAlive: 500 * time.Millisecond}
-	r, err := rueidis.NewClient(rueidis.ClientOption{
+	options := rueidis.ClientOption{
 		InitAddress: s.addrs(),
 		Sentinel:    rueidis.SentinelOption{MasterSet: "mymaster", Dialer: dialer, TLSConfig: s.tlsConfig()},
 		Username:    s.Username, Password: s.Password, TLSConfig: s.tlsConfig(),
 		Dialer: dialer, ConnWriteTimeout: time.Second,
-	})
+	}
+	if s.Rows[0].Mode != "Sentinel" {
+		options = rueidis.ClientOption{InitAddress: s.addrs()}
+	}
+	r, err := rueidis.NewClient(options)
 	if err != nil {
 		log.Fatal(err)
 	}
 	return func(n int) error {
-		return r.Do(ctx, r.B().Sadd().Key(s.Key).Member(strconv.Itoa(n)).Build()).Error()
+		return r.Do(ctx, r.B().Sadd().Key(s.key(n)).Member(strconv.Itoa(n)).Build()).Error()
+	}
+}
+
+func openRedigo(_ context.Context, s settings) func(n int) error {
+	pool := &redigo.Pool{MaxIdle: 1, Dial: func() (redigo.Conn, error) { return redigo.Dial("tcp", s.addrs()[0]) }}
+	return func(n int) error {
+		conn := pool.Get()
+		defer conn.Close()
+		_, err := conn.Do("SADD", s.key(n), n)
+		return err
 	}
 }
 
@@ -84,8 +118,11 @@ func main() {
 		log.Fatal(err)
 	}
 	open := openGoRedis
-	if os.Args[1] == "rueidis" {
+	switch os.Args[1] {
+	case "rueidis":
 		open = openRueidis
+	case "redigo":
+		open = openRedigo
 	}
 	write := open(context.Background(), s)
 	for n := 0; ; n++ {
@@ -94,6 +131,6 @@ func main() {
 		} else {
 			fmt.Println("acked", n)
 		}
-		time.Sleep(100 * time.Millisecond)
+		time.Sleep(time.Duration(s.Pause) * time.Millisecond)
 	}
 }

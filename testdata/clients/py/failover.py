@@ -33,7 +33,7 @@ def main() -> None:
             print("acked", n, flush=True)
         except redis.RedisError as error:
             print("failed", repr(error), flush=True)
-        time.sleep(0.1)
+        time.sleep(settings["pause"] / 1000)
 
 
 main()

@@ -1,4 +1,4 @@
-"""Celery's part of TestSentinelFailover: see sentinel_test.go. It forks into a worker and a
+"""Celery's part of TestSentinelFailover and TestLibraries: see sentinel_apps_test.go. It forks into a worker and a
 process that sends tasks.
 
 usage: sentinel_tasks.py SETTINGS
@@ -18,7 +18,9 @@ from redis import Redis
 
 settings = json.loads(sys.argv[1])
 login = f"{settings['username']}:{settings['password']}"
-urls = [f"sentinel://{login}@{each['host']}:{each['port']}" for each in settings["sentinels"]]
+[row] = settings["rows"]
+scheme = "redis" if row["mode"] == "plain" else "sentinel"
+urls = [f"{scheme}://{login}@{each['host']}:{each['port']}" for each in row["nodes"]]
 tls = {"ssl_ca_certs": settings["ca"], "ssl_cert_reqs": ssl.CERT_REQUIRED} if settings["ca"] else {}
 
 app = Celery("tasks", broker=";".join(urls))
@@ -82,7 +84,7 @@ def send_tasks() -> None:
             report(f"acked {n}")
         except Exception as error:  # kombu's and redis-py's have no other base in common
             report(f"failed {error!r}")
-        time.sleep(0.1)
+        time.sleep(settings["pause"] / 1000)
 
 
 def supervise_worker() -> None:
