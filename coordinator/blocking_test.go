@@ -548,3 +548,33 @@ func TestPopsShareTransactions(t *testing.T) {
 		}
 	})
 }
+
+// A client finds only an element that is for an earlier one. Its keys are never empty together, so it must not time out.
+func TestHeldClientTriesAllKeys(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		do, n := r.client(), r.nodes["n1"]
+		table, _ := waitTable()
+		p := &Pipeline{Cluster: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
+		try := func(w *Waiter) bool {
+			_, ok, err := w.Try(context.Background(), p)
+			return ok && err == nil
+		}
+		arrive := func() *Waiter {
+			args := bytes.Fields([]byte("BLPOP a b 1"))
+			wait, _ := p.Env.ParseBlocking(table.Find(args), command.Request{Args: args})
+			w := NewWaiter(n, table.Find(args), &wait, func() {})
+			try(w)
+			time.Sleep(50 * time.Millisecond)
+			return w
+		}
+		first := arrive()
+		do(n, "RPUSH a 1")
+		second := arrive()
+		do(n, "RPUSH b 2")
+		if !try(first) || !try(second) && !second.Held() {
+			t.Error("the second client may time out, although b has an element")
+		}
+		first.Leave(context.Background())
+		second.Leave(context.Background())
+	})
+}

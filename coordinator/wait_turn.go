@@ -108,7 +108,7 @@ func (w *Waiter) popFirst(ctx context.Context, p *Pipeline, keys []int, probe bo
 		}
 		if reply.Held() == waitq.HeldIfLeft && !w.queued && len(keys) == 0 { // it has nothing else to wait for
 			if w.wait.Timeout > 0 {
-				w.behind = []int{i}
+				w.behind = firstPlaces(w.wait.Keys())
 				w.wakeAfter(i, w.wait.Timeout)
 			}
 			return command.Reply{}, nil

@@ -43,7 +43,7 @@ type Waiter struct {
 	served bool // it has popped an element
 
 	held   *heldAttempt        // nil: its last attempt was not held back
-	behind []int               // the place whose elements were all for earlier clients when it arrived
+	behind []int               // the places to try before it times out: on its arrival, one had elements for earlier clients
 	timers map[int]*time.Timer // by place: see wakeAfter
 
 	refusal atomic.Pointer[error] // why it may wait no longer
