@@ -160,6 +160,9 @@ func (r *trial) outage(i int, how string, end func(machine)) map[string]time.Dur
 	times := map[string]time.Duration{}
 	for _, a := range r.awaitApps(fmt.Sprintf("while n%d is %s", i+1, how), served) {
 		times[a.name] = a.recoveryTime(start)
+		if !r.control && times[a.name] > failoverTime/2 {
+			r.t.Logf("%s took %v: %.300s", a.name, times[a.name].Round(time.Millisecond), fmt.Sprint(a.printed("failed", start)))
+		}
 	}
 	r.machines[i].start()
 	r.awaitWhole()
