@@ -73,8 +73,8 @@ func (r *trial) run(table libraryTable, drivers map[string]driver) {
 	r.patience = 3 * waitTimeout // outlasts a starved JVM's start, and Lettuce's default time-out
 	r.startApps(table, drivers, victim)
 	r.awaitApps("at first", r.apps)
-	if r.control {
-		r.patience = waitTimeout / 2 // with Redis, some never recover
+	if r.strict {
+		r.patience = waitTimeout / 2 // the figures need idle cores anyway
 	}
 
 	killed := r.outage(victim, "killed", machine.kill)

@@ -5,8 +5,6 @@ spring:
         master: mymaster
         nodes: 127.0.0.1:18001,127.0.0.1:18002,127.0.0.1:18003
       timeout: 2s
-      lettuce:
-        read-from: upstream # makes Lettuce follow the Sentinels' events, and so leave a frozen node
   session:
     timeout: 30m
   cache:

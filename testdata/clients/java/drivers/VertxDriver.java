@@ -16,9 +16,10 @@ final class VertxDriver implements Client {
     private static final long TIMEOUT = 10; // seconds
 
     private final RedisAPI redis;
+    private final RedisClientType type;
 
     VertxDriver(Settings.Row row) {
-        RedisClientType type = switch (row.mode()) {
+        type = switch (row.mode()) {
             case "plain" -> row.variant().isEmpty() ? RedisClientType.STANDALONE : RedisClientType.REPLICATION;
             case "cluster" -> RedisClientType.CLUSTER;
             default -> RedisClientType.SENTINEL;
@@ -33,11 +34,14 @@ final class VertxDriver implements Client {
 
     @Override
     public void checkFeatures(String prefix) throws TimeoutException {
+        if (type == RedisClientType.CLUSTER) {
+            return; // the manual rules out its commands on all keys
+        }
         List<String> keys = Client.keys(prefix);
         for (String key : keys) {
             add(key, "1");
         }
-        want("KEYS", (long) keys.size(), redis.keys(prefix + "*").await(TIMEOUT, SECONDS).stream().map(Object::toString).distinct().count());
+        want("KEYS", keys.size(), redis.keys(prefix + "*").await(TIMEOUT, SECONDS).size());
         redis.flushdb(List.of()).await(TIMEOUT, SECONDS);
         for (String key : keys) {
             want("SCARD after FLUSHDB", 0, redis.scard(key).await(TIMEOUT, SECONDS).toInteger());
