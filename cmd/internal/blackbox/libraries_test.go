@@ -70,11 +70,11 @@ func (r *trial) run(table libraryTable, drivers map[string]driver) {
 	victim := r.master()
 	r.home = (victim + 1) % len(r.machines)
 	r.load = newLoad(r.t, nil, loadLongest, nil) // for its clock
-	r.patience = 3 * waitTimeout // outlasts a starved JVM's start, and Lettuce's default time-out
+	r.patience = 3 * waitTimeout                 // outlasts a starved JVM's start, and Lettuce's default time-out
 	r.startApps(table, drivers, victim)
 	r.awaitApps("at first", r.apps)
-	if r.strict {
-		r.patience = waitTimeout / 2 // the figures need idle cores anyway
+	if r.control {
+		r.patience = waitTimeout / 2 // with Redis, some never recover
 	}
 
 	killed := r.outage(victim, "killed", machine.kill)
@@ -93,6 +93,11 @@ func (r *trial) run(table libraryTable, drivers map[string]driver) {
 		}
 		if !r.control { // Redis replicates asynchronously
 			a.wantNothingLost(r.machines[0].(*server))
+		}
+	}
+	for _, a := range r.apps {
+		if !drivers[a.row.Library].checksFeatures {
+			a.kill() // frees the cores
 		}
 	}
 	for _, a := range r.apps { // one at a time, and last, because they flush

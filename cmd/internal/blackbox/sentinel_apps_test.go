@@ -96,6 +96,7 @@ type sentinelApp struct {
 // appProcess is the process of one or more sentinelApps.
 type appProcess struct {
 	input  io.Writer
+	kill   func()
 	exited chan struct{}
 
 	mu    sync.Mutex
@@ -189,12 +190,13 @@ func startAppProcess(l *load, host *netlab.Host, command []string, settings sent
 		t.Fatal(err)
 	}
 	running.Go(func() { a.record(output, l.h.since) })
-	t.Cleanup(func() {
+	a.kill = sync.OnceFunc(func() {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 		_ = cmd.Process.Kill()
 		output.Close()
 		running.Wait()
 	})
+	t.Cleanup(a.kill)
 	return a
 }
 
