@@ -68,7 +68,6 @@ class RedisPy:
         sentinels = redis.Sentinel(
             [(node["host"], node["port"]) for node in row.nodes],
             sentinel_kwargs={"socket_timeout": 0.5, "retry": None},
-            socket_timeout=1,
             **options,
         )
         find = sentinels.slave_for if variant == "replicas" else sentinels.master_for
