@@ -33,7 +33,7 @@ func TestFidelity(t *testing.T) {
 func compareServers(t *testing.T, needs fidelity.Needs, scripts []fidelity.Script) {
 	const size = 3
 	theirs := fidelity.DialUnix(fidelity.Start(t, needs.Server.Program(), needs))
-	nodes := startCluster(t, size, "--requirepass", needs.Password).nodes
+	nodes := startCluster(t, size, "--requirepass", needs.Password, "--replica-addr", "off").nodes // like that Redis, they list no replicas
 	for i := range scripts {
 		for _, proto := range []int{2, 3} {
 			n := nodes[(i+proto)%size]
