@@ -14,6 +14,9 @@ import (
 // largeKeyBytes is the size of the keys that a node misses: several pages of a transfer.
 const largeKeyBytes = 4 << 20
 
+// requestBytes is what a request adds to the traffic by itself. Their number differs from run to run.
+const requestBytes = 600
+
 // A node has missed the RENAME of a large key. When it is back, the clients of all nodes get the right
 // replies at once, and the key crosses the network as often as without them (invariant: repair costs
 // what differs).
@@ -39,8 +42,8 @@ func TestLargeKeyIsRepairedOnce(t *testing.T) {
 		asking   time.Duration // longer than the repair takes
 		copies   float64       // how often the key may be sent
 	}{
-		{"list", fillList, readList, 1500 * time.Millisecond, 1.3},
-		{"list that is written", fillList, append(readList, []string{"OK", "LSET", "{q}new", "7", "x"}), 7 * time.Second, 1.3},
+		{"list", fillList, readList, 1500 * time.Millisecond, 1.23},
+		{"list that is written", fillList, append(readList, []string{"OK", "LSET", "{q}new", "7", "x"}), 7 * time.Second, 1.23},
 		// A string has no pages: the reads' fetch, read repair and anti-entropy may each send it.
 		{"string", []string{"SET", "{q}old", strings.Repeat("s", largeKeyBytes)}, [][]string{
 			{"(integer) 0", "EXISTS", "{q}old"},
@@ -69,9 +72,10 @@ func TestLargeKeyIsRepairedOnce(t *testing.T) {
 					must(nil, c.Start(away))
 					answered := keepAsking(t, c, test.requests, test.asking)
 					must(nil, c.AwaitSettled())
-					copies := float64(c.Net.Sent()-before) / largeKeyBytes
+					sent := float64(c.Net.Sent() - before)
+					copies := (sent - float64(answered*requestBytes)) / largeKeyBytes
 					t.Logf("%d requests, %.2f copies", answered, copies)
-					if copies < 1 || copies > test.copies {
+					if sent < largeKeyBytes || copies > test.copies {
 						t.Errorf("the network has carried %.2f times the key's size, want 1 to %v", copies, test.copies)
 					}
 				})
