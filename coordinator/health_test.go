@@ -135,6 +135,29 @@ func TestSlowCoordinatorIsDegraded(t *testing.T) {
 	})
 }
 
+// Where one synced copy is enough, a write waits for the first disk that syncs, and the others are asked only if the leader's is late.
+func TestLateSyncIsHedged(t *testing.T) {
+	const stall = 2 * time.Second
+	for slowDisks, want := range []time.Duration{0, route.MaxHedgeDelay, route.MaxHedgeDelay, stall} {
+		bubbleOne(t, 3, func(r *rig) {
+			r.setFate(nil)
+			owners := r.list("k").Owners
+			for _, name := range owners[:slowDisks] {
+				r.setSync(name, stall)
+				defer r.setSync(name, 0)
+			}
+			began := time.Now()
+			reply, err := r.nodes[owners[1]].incr("k")
+			if took := time.Since(began); reply != "1" || err != nil || took < want || took > want+2*route.PollInterval {
+				t.Errorf("with %d slow disks: %q, %v after %v, want about %v", slowDisks, reply, err, took, want)
+			}
+			if asked := r.count(peer.KindProbe); asked != min(slowDisks, 1)*2 {
+				t.Errorf("with %d slow disks, %d nodes were asked to sync", slowDisks, asked)
+			}
+		})
+	}
+}
+
 // If the disk of a key's first owner is full, nothing is stored there, and the next owner leads
 // the slot, whichever node is asked.
 func TestFullDiskIsRoutedAround(t *testing.T) {

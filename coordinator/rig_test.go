@@ -125,9 +125,15 @@ func bubbleWithMemory(t *testing.T, n int, limit budget.Limit, test func(r *rig)
 	synctest.Test(t, func(t *testing.T) { withRig(t, n, Options{}, &rig{requestMemory: limit}, test) })
 }
 
-// bubbleOne is bubble where only the coordinator's replica syncs a write before it answers.
+// bubbleOne is bubble where only the coordinator's replica syncs a write before it answers. Until the test sets another
+// fate, no other node syncs in its place.
 func bubbleOne(t *testing.T, n int, test func(r *rig)) {
-	synctest.Test(t, func(t *testing.T) { withRig(t, n, Options{}, &rig{durability: storage.One}, test) })
+	synctest.Test(t, func(t *testing.T) {
+		withRig(t, n, Options{}, &rig{durability: storage.One}, func(r *rig) {
+			r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindProbe} })
+			test(r)
+		})
+	})
 }
 
 // withRig runs a test on r. The caller has set those fields of r that are not as usual.
