@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/dynaring/dynaring/replica/budget"
@@ -58,17 +59,23 @@ type WorkKey struct {
 	deltas    []version.Mergeable
 }
 
-// StateAt returns what validation compares: a cell's digest, and whether its key has expired. So the leader's clock decides an expiry.
-func StateAt(cell *version.Cell, now int64) uint64 {
-	if isExpiredAt(cell, now) {
-		return ^cell.Digest()
-	}
-	return cell.Digest()
-}
+// StateAt returns what validation compares: a cell's digest, and what in it has expired. So the leader's clock decides an expiry.
+func StateAt(cell *version.Cell, now int64) uint64 { return cell.Digest() ^ expiredAt(cell, now) }
 
-func isExpiredAt(cell *version.Cell, now int64) bool {
-	end := cell.KeyEnd()
-	return end > 0 && end <= now
+// expiredAt returns a number that grows whenever the key or one of its fields expires, and is 0 before.
+func expiredAt(cell *version.Cell, now int64) (n uint64) {
+	switch end := cell.KeyEnd(); {
+	case end > 0 && end <= now:
+		return math.MaxUint64
+	case !cell.HasPassedFieldExpiry(now):
+		return 0
+	case cell.IsHead(): // it knows only the first and the last expiry
+		return uint64(min(now, cell.FieldExpiries().Latest))
+	}
+	for range cell.ExpiredFields(now) {
+		n++
+	}
+	return n
 }
 
 // Writes returns the net change of the key: as a rule one delta, or none. No Run may follow: it could amend a delta.
@@ -189,14 +196,14 @@ func (w *Workspace) use(key *wire.Key, m Minter) *WorkKey {
 	return k
 }
 
-// expiresInThaw advances a key's clock after a [Workspace.Thaw], and reports whether the key expires by that.
+// expiresInThaw advances a key's clock after a [Workspace.Thaw], and reports whether the key or a field expires by that.
 func (w *Workspace) expiresInThaw(k *WorkKey) bool {
 	if k.thaws == w.thaws {
 		return false
 	}
 	before := k.now
 	k.now, k.thaws = w.r.now(), w.thaws
-	return isExpiredAt(k.latest, k.now) && !isExpiredAt(k.latest, before)
+	return expiredAt(k.latest, k.now) > expiredAt(k.latest, before)
 }
 
 // runStep runs operations while their lane stands still: a head is valid only together with its rows in the store,

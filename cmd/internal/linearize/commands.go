@@ -192,6 +192,8 @@ func (e *execution) runOnKeys(name string, args []string) string {
 		e.run(strings.Replace(name, "SETEX", "EXPIRE", 1), key, args[1])
 	case "EXPIRE", "PEXPIRE", "PERSIST":
 		return count(e.changeExpiry(name, args))
+	case "HPEXPIRE": // of a hash's only field, with which the key expires
+		return array(count(e.changeExpiry("PEXPIRE", args)))
 	case "TTL":
 		if e.get(key).kind == "" {
 			return "-2"

@@ -65,6 +65,7 @@ var oneKeyMixes = []Mix{
 	{Name: "databases", steps: "SET a $v, GETDEL a, MOVE a 1, SELECT 1; MOVE a 0; GETDEL a; SELECT 0, GET a", last: getA},
 	{Name: "expiring-string", steps: "PSETEX a $ms $n, PEXPIRE a $ms, SETNX a $n, INCR a, PERSIST a, GET a, EXISTS a", last: getA},
 	{Name: "expiring-script", steps: "PSETEX a $ms $n, PEXPIRE a $ms, SETNX a $n, INCR a, EVAL INCR a, PERSIST a, GET a, EXISTS a", last: getA},
+	{Name: "expiring-field", steps: "MULTI HINCRBY a n 1 & HPEXPIRE a $ms FIELDS 1 n, HINCRBY a n 1, EVAL HINCRBY a n 1, HGET a n, HLEN a", last: "HVALS a"},
 	{Name: "expiring-hash", steps: "HSET a $m $v, PEXPIRE a $ms, MULTI HINCRBY a n 1 & PEXPIRE a $ms, HLEN a, HVALS a", last: "HVALS a"},
 	{Name: "hash", steps: hashSteps + ", DEL a", last: "HVALS a"},
 	{Name: "list", steps: listSteps, last: listA},
