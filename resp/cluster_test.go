@@ -80,6 +80,9 @@ func parseTable(t *testing.T, text string) *topology.SlotTable {
 		t.Fatalf("the table ends at slot %d", last)
 	}
 	table := topology.NewSlotTable(nodes, 0, ranges)
+	for i := range nodes { // so that replicas are in other nodes' shards
+		nodes[i].Zone = nodes[i].Name
+	}
 	table.AssignReplicas()
 	return table
 }

@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -56,8 +57,9 @@ func showingSlots(run func(c *dispatch.Caller, t *topology.SlotTable) any) dispa
 // shownReplicas returns the replicas of a shard. A client always finds its own port in some shard.
 func shownReplicas(c *dispatch.Caller, t *topology.SlotTable, master int) []topology.Replica {
 	all, port := t.ReplicasOf(master), c.Session.ReplicaPort
-	if master == t.Self && t.Shard(port) == master && t.Own(port) != t.Own(topology.MasterPort) {
-		all = append(all, topology.Replica{Endpoint: t.Own(port), Node: master, Master: master})
+	own := topology.Replica{Endpoint: t.Own(port), Node: master, Master: master}
+	if master == t.Self && t.Shard(port) == master && own.Endpoint != t.Own(topology.MasterPort) && !slices.Contains(all, own) {
+		all = append(all, own)
 	}
 	return all
 }

@@ -22,13 +22,13 @@ type Replica struct {
 	Node, Master int // indexes in SlotTable.Nodes
 }
 
-// AssignReplicas fills in Replicas. The members form a circle in which the zones take
-// turns, and a node's k-th replica port joins the shard of the k-th node before it. So shards get equally
-// many replicas, in other zones if these are equally large.
+// AssignReplicas fills in Replicas. Within one zone, a node's replica ports are in its own shard: every read needs
+// the leader anyway. Above all, a node's return then changes no other shard's replicas. Redisson finds a shard by one
+// of its former slots, and if the returning master has just taken that slot, files the change under the wrong shard for ever.
 //
-// A node that leads no slots keeps its place, so that its failure and return move no replica to another shard.
-// Redisson finds a shard by one of its former slots. If a returning master has just taken that slot, it
-// removes the replica from the wrong shard, and reads from it for ever.
+// Clients in several zones need an address of each shard nearby. So the members form a circle in which the zones take
+// turns, and a node's k-th replica port joins the shard of the k-th node before it. A node that leads no slots keeps
+// its place, so that its failure moves no replica to another shard.
 func (t *SlotTable) AssignReplicas() {
 	circle, leads := make([]int, len(t.Nodes)), make([]bool, len(t.Nodes))
 	turn, inZone := make([]int, len(t.Nodes)), map[string]int{}
@@ -42,7 +42,10 @@ func (t *SlotTable) AssignReplicas() {
 	})
 	for at, master := range circle {
 		for k := range len(circle) - 1 {
-			node := circle[(at+1+k)%len(circle)]
+			node := master
+			if len(inZone) > 1 {
+				node = circle[(at+1+k)%len(circle)]
+			}
 			if ports := t.Nodes[node].ReplicaPorts; k < len(ports) && leads[node] && leads[master] {
 				t.Replicas = append(t.Replicas, Replica{&ports[k], node, master})
 			}

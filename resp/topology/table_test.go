@@ -44,17 +44,19 @@ func TestShardsSpanZones(t *testing.T) {
 	})
 }
 
-// A failure takes away the replicas of the failed node and of its shard. All others stay where they are.
+// A failure takes away the replicas of the failed node and of its shard. All others stay where they are. Within one zone,
+// no other shard changes at all.
 func TestReplicasKeepTheirShards(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var nodes []SlotNode
 		var all []int
+		zones := rapid.IntRange(1, 3).Draw(t, "zones")
 		for i := range rapid.IntRange(3, 6).Draw(t, "size") {
-			nodes, all = append(nodes, SlotNode{ReplicaPorts: make([]Endpoint, 2)}), append(all, i)
+			nodes, all = append(nodes, SlotNode{Zone: fmt.Sprint(i % zones), ReplicaPorts: make([]Endpoint, 2)}), append(all, i)
 		}
 		up := rapid.SliceOfN(rapid.SampledFrom(all), 1, 8).Draw(t, "leaders")
 		want := slices.DeleteFunc(tableOf(nodes, all).Replicas, func(r Replica) bool {
-			return !slices.Contains(up, r.Node) || !slices.Contains(up, r.Master)
+			return zones > 1 && !slices.Contains(up, r.Node) || !slices.Contains(up, r.Master)
 		})
 		if got := tableOf(nodes, up).Replicas; !slices.Equal(got, want) {
 			t.Fatalf("the replicas are %v, want %v", got, want)
@@ -68,7 +70,7 @@ func TestPortsRememberTheirSlots(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var nodes []SlotNode
 		for i := range 3 {
-			nodes = append(nodes, SlotNode{Epoch: i + 1, ReplicaPorts: make([]Endpoint, 1)})
+			nodes = append(nodes, SlotNode{Zone: fmt.Sprint(i), Epoch: i + 1, ReplicaPorts: make([]Endpoint, 1)})
 		}
 		const start = 1000
 		var tables []*SlotTable

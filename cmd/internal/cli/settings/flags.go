@@ -59,7 +59,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.Var((*list)(&c.SentinelNames), "sentinel-name", "`NAME,…` of the master, as clients of Sentinel have it\n(default: mymaster)")
 	fs.BoolVar(&c.SentinelNoReplicas, "sentinel-no-replicas", false, "SENTINEL REPLICAS lists no nodes, and --replica-addr has no default")
 	fs.Var(addresses{&c.ReplicaAddr, &c.ReplicaAlso}, "replica-addr", "`HOST:PORT,…` as --addr, but the node calls itself a replica; or off\n(default: --addr's port + 12000; with --cluster-addr or --advertise-host, only for a Sentinel)")
-	fs.Var(addresses{&c.ClusterReplicaAddr, &c.ClusterReplicaAlso}, "cluster-replica-addr", "`HOST:PORT,…` for cluster clients: each port is a replica of another node; or off\n(default: --addr's port + 13000, with --zone also + 14000;\noff with --cluster-addr or --advertise-host)")
+	fs.Var(addresses{&c.ClusterReplicaAddr, &c.ClusterReplicaAlso}, "cluster-replica-addr", "`HOST:PORT,…` for cluster clients: each port is a replica to read from; or off\n(default: --addr's port + 13000, with --zone also + 14000;\noff with --cluster-addr or --advertise-host)")
 	fs.StringVar(&c.AdvertiseHost, "advertise-host", "", "`HOST` the host that other nodes connect to (default: --addr's host)")
 	fs.StringVar(&c.UnixSocket, "unixsocket", "", "`FILE` a Unix socket for clients on this machine, beside --addr")
 	fs.Var((*permissions)(&c.UnixSocketPerm), "unixsocketperm", "`MODE` its permissions, such as 770 (default: by the umask)")

@@ -30,7 +30,7 @@ import (
 //   - An address has one ID, is in one shard, and never changes its role.
 //   - CLUSTER SLOTS, SHARDS and NODES agree, at all nodes that see the same failures.
 //   - Each port says the same of itself in ROLE, INFO and CLUSTER MYID.
-//   - While all members lead slots, all shards have equally many replicas, on other nodes.
+//   - While all members lead slots, all shards have equally many replicas: on other nodes if there are zones, else on the master's.
 //   - connected_slaves is what WAIT answers.
 func TestRedisRules(t *testing.T) {
 	a, err := admin.New(admin.Options{Node: silentNode{}, Now: time.Now})
@@ -52,7 +52,7 @@ func TestRedisRules(t *testing.T) {
 			}
 			table := s.newTable(m.Name, nil)
 			shown := port{t, commands, table, topology.MasterPort}.check()
-			shown.checkSpread(t, replicas, len(table.Nodes))
+			shown.checkSpread(t, replicas, table.Nodes)
 			if s.health[i] == route.Healthy {
 				if common != nil && !maps.Equal(shown, common) {
 					t.Fatalf("%s shows %v, and another node %v", m.Name, shown, common)
@@ -129,7 +129,8 @@ func (s shards) replicasOf(master string) (addrs []string) {
 	return addrs
 }
 
-func (s shards) checkSpread(t *rapid.T, ports, members int) {
+func (s shards) checkSpread(t *rapid.T, ports int, nodes []topology.SlotNode) {
+	members, hasZones := len(nodes), slices.ContainsFunc(nodes, func(n topology.SlotNode) bool { return n.Zone != nodes[0].Zone })
 	masters := slices.DeleteFunc(slices.Sorted(maps.Keys(s)), func(addr string) bool { return s[addr].slots == "" })
 	for _, master := range masters {
 		hosts := map[string]bool{}
@@ -137,7 +138,12 @@ func (s shards) checkSpread(t *rapid.T, ports, members int) {
 			host, _ := hostPort(addr)
 			hosts[host] = true
 		}
-		if len(hosts) != 1+len(s.replicasOf(master)) || len(hosts) < min(1+ports, members)-(members-len(masters)) || len(hosts) > 1+ports {
+		addrs, most := 1+len(s.replicasOf(master)), min(1+ports, members)
+		ok := len(hosts) == 1 && addrs == most
+		if hasZones {
+			ok = len(hosts) == addrs && addrs >= most-(members-len(masters)) && addrs <= most
+		}
+		if !ok {
 			t.Fatalf("%s, one of %d masters, has the replicas %v", master, len(masters), s.replicasOf(master))
 		}
 	}

@@ -131,9 +131,10 @@ func drawView(t *rapid.T) *gossip.View {
 		events = append(events, e)
 	}
 	v := &gossip.View{Members: map[string]gossip.Meta{}}
+	zones := rapid.IntRange(1, 3).Draw(t, "zones")
 	for i := range rapid.IntRange(1, 7).Draw(t, "members") {
 		name := fmt.Sprintf("n%d", i+1)
-		add(ring.Event{Kind: ring.Join, Name: name, Actor: uint64(100 + i), Weight: 1})
+		add(ring.Event{Kind: ring.Join, Name: name, Zone: fmt.Sprint("z", i%zones), Actor: uint64(100 + i), Weight: 1})
 		v.Members[name] = gossip.Meta{ClusterAddr: fmt.Sprintf("10.0.0.%d:10001", i+1), PeerAddr: "10.0.0.9:17001"}
 		v.History, v.Ring = replay(t, events)
 		if rapid.Bool().Draw(t, "ready") {

@@ -4,6 +4,7 @@ import java.util.List;
 import org.redisson.Redisson;
 import org.redisson.api.RedissonClient;
 import org.redisson.config.Config;
+import org.redisson.config.ReadMode;
 import org.redisson.config.ShardedSubscriptionMode;
 import org.springframework.boot.cache.autoconfigure.RedisCacheManagerBuilderCustomizer;
 import org.springframework.boot.data.redis.autoconfigure.DataRedisProperties;
@@ -30,7 +31,7 @@ class RedisSetup {
                 .addSentinelAddress(urls(redis.getSentinel().getNodes()));
         } else if (redis.getCluster() != null) {
             config.useClusterServers().setScanInterval(1000).setShardedSubscriptionMode(ShardedSubscriptionMode.OFF)
-                .addNodeAddress(urls(redis.getCluster().getNodes()));
+                .setReadMode(ReadMode.MASTER).addNodeAddress(urls(redis.getCluster().getNodes()));
         } else {
             config.useSingleServer().setAddress("redis://" + redis.getHost() + ":" + redis.getPort());
         }
