@@ -144,6 +144,22 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
+// A stall of all disks ejects nobody afterwards either, although it has touched one round more of one node.
+func TestSharedStallEjectsNobody(t *testing.T) {
+	for rounds := troubledAt; rounds < 2*window; rounds++ {
+		s := newSite(3, 3)
+		s.own = troubled(3)
+		s.run(rounds)
+		s.own = troubled(1)
+		for after := range 2 * probation {
+			if ejected := s.run(1); ejected != "" {
+				t.Fatalf("%s is ejected %d rounds after a stall of %d", ejected, after, rounds)
+			}
+			s.heal()
+		}
+	}
+}
+
 // An ejected node returns when another one dies, but not because it is cut off itself.
 func TestEjectedNodeIsNeeded(t *testing.T) {
 	s := newSite(3, 3)
