@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/cache"
+	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/scan"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -45,8 +46,8 @@ type incomingRow struct {
 	merkle.Item
 	key  cache.Key
 	slot uint16
-	// needsLane marks a long string, or a hash that belongs in the index of package expiring. It is
-	// merged, because only a lane writes its second row.
+	// needsLane marks a long string, a large collection, or a hash that belongs in the index of package expiring. It is
+	// merged, because only a lane writes its other rows.
 	needsLane bool
 }
 
@@ -117,7 +118,7 @@ func (ig *ingester) decodeRows(p *wire.Rows) ([]incomingRow, error) {
 			return nil, fmt.Errorf("%w: a row that was handed over: %w", wire.ErrMalformed, err)
 		}
 		out[i] = incomingRow{SealedRow: s, Item: merkle.ItemOf(s.Row, cell), key: ig.r.cache.Key(s.Row), slot: slot}
-		out[i].needsLane = cell.FieldExpiries().Fields > 0 || ig.r.isLong(cell)
+		out[i].needsLane = cell.FieldExpiries().Fields > 0 || ig.r.isLong(cell) || collection.ShouldSplit(cell, ig.r.Knobs.SplitBytes)
 	}
 	return out, nil
 }

@@ -321,3 +321,19 @@ func tablesFrom(bytes int) knobs.Knobs {
 	k.TableBytes = cmp.Or(bytes, k.TableBytes)
 	return k
 }
+
+// A collection may travel as one row, but is stored as at its source. Otherwise each read would load all of it.
+func TestIngestSplitsCollections(t *testing.T) {
+	for fields, isLarge := range map[int]bool{3: false, 2000: true} {
+		from, to, k := startRig(t, storage.Options{}, Options{}), startRig(t, storage.Options{}, Options{Knobs: tablesFrom(1)}), keyOf(1)
+		defer from.close()
+		defer to.close()
+		_, err := from.update(editOf(k, "value", manyNames(fields)...))
+		if err = errors.Join(err, to.Ingest(from.handOver(k.Slot, k.Slot, nil), time.Now())); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := to.GetShallow(k); err != nil || got.IsHead() != isLarge || got.Digest() != from.get(k).Digest() {
+			t.Errorf("%d fields have arrived as %.80v, %v", fields, got, err)
+		}
+	}
+}
