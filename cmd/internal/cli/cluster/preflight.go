@@ -2,12 +2,15 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/peterbourgon/ff/v3/ffcli"
+	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
@@ -21,18 +24,30 @@ const unreachableAfter = 10
 // preflightCommand is the Helm chart's check before an upgrade.
 func (a commands) preflightCommand() *ffcli.Command {
 	p := preflight{out: a.Stdout}
-	c, node := nodeCommand("preflight", "[-a HOST:PORT] [--wait 30s]", "Check that a rolling restart can begin.")
+	c, node := nodeCommand("preflight", "[-a HOST:PORT] [--wait 30s] [--nodes NAME,… | --zone ZONE]", "Check that a rolling restart can begin.")
 	c.LongHelp = `It fails while stopping one more node could cost a quorum: a member is down, is not
-reached by all others, cannot serve, or has yet to catch up.`
+reached by all others, cannot serve, or has yet to catch up. With --nodes or --zone, it
+looks only at the slots of those members, which are to stop together.`
+	c.FlagSet.StringVar(&p.nodes, "nodes", "", "`NAME,…` the members that are to stop")
+	c.FlagSet.StringVar(&p.zone, "zone", "", "`ZONE` whose members are to stop")
 	c.FlagSet.DurationVar(&p.wait, "wait", 0, "`DURATION` how long to wait for it; 0s: ask once")
 	c.FlagSet.BoolVar(&p.skipUnreachable, "skip-unreachable", false,
 		"succeed if no node answers, or none can serve every key:\nthe restart may be the repair")
 	c.FlagSet.IntVar(&p.replicas, "replicas", 0, "`NUMBER` of the nodes after the change: if that adds some, full disks\nare no obstacle")
 	c.Exec = withTarget(node, func(ctx context.Context, t connect.Target) error {
+		if p.namesMembers() && (p.skipUnreachable || p.replicas > 0) {
+			return errors.New("--skip-unreachable and --replicas are for a restart of all nodes: leave them out with --nodes or --zone")
+		}
 		p.explain = t.Explain
 		return p.run(ctx, func() (report.Status, error) {
 			client := t.Client(adminTimeout) // a new connection, which a Service may lead to another pod
 			defer client.Close()
+			if p.namesMembers() {
+				var err error
+				if p.ranges, err = fetchRing(ctx, client); err != nil {
+					return report.Status{}, err
+				}
+			}
 			return fetchStatus(ctx, client)
 		})
 	})
@@ -46,10 +61,13 @@ type preflight struct {
 	replicas        int
 	explain         func(error) error
 	out             io.Writer
+
+	nodes, zone string
+	ranges      []report.Record // of DCLUSTER RING, as of the last status
 }
 
 // run asks for the status until a restart is safe, or the time is over.
-func (p preflight) run(ctx context.Context, ask func() (report.Status, error)) error {
+func (p *preflight) run(ctx context.Context, ask func() (report.Status, error)) error {
 	until := time.Now().Add(p.wait)
 	for failures, answered := 0, false; ; {
 		s, err := ask()
@@ -65,6 +83,14 @@ func (p preflight) run(ctx context.Context, ask func() (report.Status, error)) e
 			fmt.Fprintf(p.out, "skipped, as the cluster cannot be asked: %v\n", p.explain(err))
 			return nil
 		case err != nil:
+		case p.namesMembers():
+			stopping, err := p.membersIn(s)
+			if err != nil {
+				return err
+			}
+			if err = p.checkStop(s, stopping); err == nil || late {
+				return err
+			}
 		case len(risks) == 0 && !s.CanSpareMember():
 			fmt.Fprintf(p.out, "WARNING: all members are up, but with %s and these quorums none can be spared: clients get errors during each restart\n",
 				report.Plural(len(s.Members), "node"))
@@ -86,4 +112,53 @@ func (p preflight) run(ctx context.Context, ask func() (report.Status, error)) e
 			return ctx.Err()
 		}
 	}
+}
+
+func (p *preflight) namesMembers() bool { return p.nodes != "" || p.zone != "" }
+
+// membersIn returns the members that the flags name. A mistyped name must not pass the check.
+func (p *preflight) membersIn(s report.Status) (names []string, _ error) {
+	for _, m := range s.Members {
+		if p.zone != "" && m.Zone == p.zone {
+			names = append(names, m.Name)
+		}
+	}
+	switch {
+	case p.zone != "" && names == nil:
+		return nil, fmt.Errorf("no member of this site is in the zone %q", p.zone)
+	case p.nodes == "":
+		return names, nil
+	}
+	for name := range strings.SplitSeq(p.nodes, ",") {
+		name = strings.TrimSpace(name)
+		if !slices.ContainsFunc(s.Members, func(m report.Member) bool { return m.Name == name }) {
+			return nil, fmt.Errorf("%q is no member of this site", name)
+		}
+		names = append(names, name)
+	}
+	return names, nil
+}
+
+// checkStop fails if some slots could lose their quorum while these members are stopped.
+func (p *preflight) checkStop(s report.Status, stopping []string) error {
+	var risks []string
+	slots, names := 0, strings.Join(stopping, ", ")
+	for _, r := range p.ranges {
+		if found := s.StopRisks(stopping, r.Texts("owners"), r.Texts("pending")); found != nil {
+			risks, slots = append(risks, found...), slots+int(r.Number("last")-r.Number("first")+1)
+		}
+	}
+	if slices.Sort(risks); slots > 0 {
+		return fmt.Errorf("stopping %s now could cost the quorum of %s: %s", names, report.Plural(slots, "slot"), strings.Join(slices.Compact(risks), "; "))
+	}
+	fmt.Fprintf(p.out, "%s can be stopped: no slot loses its quorum by that\n", names)
+	return nil
+}
+
+func fetchRing(ctx context.Context, client *redis.Client) ([]report.Record, error) {
+	reply, err := client.Do(ctx, "DCLUSTER", "RING").Result()
+	if err != nil {
+		return nil, err
+	}
+	return report.ParseRecords(reply)
 }

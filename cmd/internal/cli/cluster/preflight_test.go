@@ -65,7 +65,7 @@ func TestPreflight(t *testing.T) {
 func TestPreflightWarnsOfASmallCluster(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	err := preflight{out: &out}.run(t.Context(), func() (report.Status, error) { return madeUpStatus(t, 2, ""), nil })
+	err := (&preflight{out: &out}).run(t.Context(), func() (report.Status, error) { return madeUpStatus(t, 2, ""), nil })
 	if err != nil || !strings.Contains(out.String(), "2 nodes and these quorums none can be spared") {
 		t.Errorf("got %q, %v", &out, err)
 	}
@@ -79,9 +79,43 @@ func TestPreflightLetsFullClusterGrow(t *testing.T) {
 		replicas int
 		passes   bool
 	}{{"n2 condition disk-full", 4, true}, {"n2 condition disk-full", 3, false}, {"n2 condition disk-full\nn3 down", 4, false}} {
-		err := preflight{replicas: c.replicas, out: io.Discard}.run(t.Context(), func() (report.Status, error) { return madeUpStatus(t, 3, c.status), nil })
+		err := (&preflight{replicas: c.replicas, out: io.Discard}).run(t.Context(), func() (report.Status, error) { return madeUpStatus(t, 3, c.status), nil })
 		if (err == nil) != c.passes {
 			t.Errorf("%q, %d replicas: %v", c.status, c.replicas, err)
+		}
+	}
+}
+
+// Only the slots of the members that stop matter.
+func TestPreflightOfSomeMembers(t *testing.T) {
+	t.Parallel()
+	ranges, err := report.ParseRecords([]any{
+		[]any{"first", 0, "last", 9, "owners", []any{"n1", "n2", "n3"}},
+		[]any{"first", 10, "last", 29, "owners", []any{"n4", "n5", "n6"}, "pending", []any{"n7"}}, // in a handover
+		[]any{"first", 30, "last", 59, "owners", []any{"n8", "n9"}},                               // one has lost its disk
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ nodes, zone, status, want string }{
+		{"", "a", "n1 zone a\nn4 zone a", "n1, n4 can be stopped"},
+		{"n1", "", "n4 down\nn5 down\nall condition noquorum", "n1 can be stopped"},
+		{"n1", "", "n1 condition disk-full", "n1 can be stopped"},
+		{"n1, n4", "", "n2 down", "of 10 slots: n2 is down"},
+		{"n4,n7", "", "", "of 20 slots: too few owners remain"},
+		{"n8", "", "", "of 30 slots: too few owners remain"},
+		{"n5", "", "", "of 20 slots: n5 and n6 still compare their data"},
+		{"n1,n10", "", "", `"n10" is no member`},
+		{"", "b", "n1 zone a", "no member of this site is in"},
+	} {
+		var out strings.Builder
+		p, s := preflight{nodes: c.nodes, zone: c.zone, ranges: ranges, out: &out}, madeUpStatus(t, 9, c.status)
+		if c.nodes == "n5" {
+			s.Members[5].Resyncs = []report.Resync{{With: "n5"}}
+		}
+		err := p.run(t.Context(), func() (report.Status, error) { return s, nil })
+		if got := fmt.Sprint(&out, err); !strings.Contains(got, c.want) || (err == nil) != strings.HasSuffix(c.want, "stopped") {
+			t.Errorf("%+v: got %q", c, got)
 		}
 	}
 }

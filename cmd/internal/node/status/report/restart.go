@@ -38,22 +38,8 @@ func (s Status) RestartRisks() (risks []string) {
 	var copies int64
 	for _, m := range s.Members {
 		copies += m.Slots
-		name, state := m.Name, stateOf(m)
-		var blind []string
-		for _, o := range m.SeenBy {
-			if o.State != "up" {
-				blind = append(blind, o.By)
-			}
-		}
-		switch {
-		case IsDown(m):
-			risks = append(risks, name+" is down")
-		case !answered(m):
-			risks = append(risks, name+" does not answer")
-		case conditionStates[m.Condition] != "":
-			risks = append(risks, fmt.Sprintf("%s cannot serve (%s)", name, state))
-		case len(blind) > 0:
-			risks = append(risks, fmt.Sprintf("%s is not reached by %s", name, strings.Join(blind, ", ")))
+		if fault := faultOf(m); fault != "" {
+			risks = append(risks, fault)
 		}
 	}
 	if copies < int64(min(s.N, len(s.Members)))*ring.Slots {
@@ -63,4 +49,60 @@ func (s Status) RestartRisks() (risks []string) {
 		risks = append(risks, t.Node+" "+t.What)
 	}
 	return risks
+}
+
+// StopRisks lists why stopping some members together could cost the slots of these owners their quorum. Fallbacks do
+// not count, because they lack the data.
+func (s Status) StopRisks(stopping, owners, pending []string) (risks []string) {
+	width, absent := min(s.N, len(s.Members)), 0
+	var faults []string
+	for _, m := range s.Members {
+		if !slices.Contains(owners, m.Name) && !slices.Contains(pending, m.Name) {
+			continue
+		}
+		if m.Condition == "noquorum" { // in other slots: it still serves as a replica
+			m.Condition = "ok"
+		}
+		if fault := faultOf(m); slices.Contains(stopping, m.Name) {
+			absent++
+		} else if fault != "" {
+			faults = append(faults, fault)
+		}
+		for _, r := range m.Resyncs {
+			if slices.Contains(owners, m.Name) && slices.Contains(owners, r.With) {
+				risks = append(risks, fmt.Sprintf("%s and %s still compare their data", min(m.Name, r.With), max(m.Name, r.With)))
+			}
+		}
+	}
+	// A handover needs a quorum of the new owners too, so a pending owner can be missed, but replaces nobody.
+	switch spare := len(owners) - min(width, max(s.R, s.W)); {
+	case absent == 0:
+		return nil
+	case absent > spare:
+		return append(risks, "too few owners remain")
+	case absent+len(faults) > spare:
+		return append(risks, faults...)
+	}
+	return risks
+}
+
+// faultOf says why a member cannot be counted on for a quorum; "": it can.
+func faultOf(m Member) string {
+	var blind []string
+	for _, o := range m.SeenBy {
+		if o.State != "up" {
+			blind = append(blind, o.By)
+		}
+	}
+	switch {
+	case IsDown(m):
+		return m.Name + " is down"
+	case !answered(m):
+		return m.Name + " does not answer"
+	case conditionStates[m.Condition] != "":
+		return fmt.Sprintf("%s cannot serve (%s)", m.Name, stateOf(m))
+	case len(blind) > 0:
+		return fmt.Sprintf("%s is not reached by %s", m.Name, strings.Join(blind, ", "))
+	}
+	return ""
 }
