@@ -53,7 +53,9 @@ func TestShortageIsWhatClientsSee(t *testing.T) {
 			}
 			var short *route.ShortageError
 			if errors.As(err, &short) {
-				seen[short.Op] = true
+				if seen[short.Op] = true; short.Minor {
+					t.Errorf("away %04b: a node in the minority has a minor shortage: %v", away, err)
+				}
 			}
 		}
 		if !seen["write"] || !seen["read of a new key"] {

@@ -2,6 +2,7 @@ package route
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -18,6 +19,8 @@ type ShortageError struct {
 	Degraded    []string // members that can be reached, but have lately failed to store
 	Pending     []string // pending owners that have yet to receive the data of these slots
 	Transient   bool     // it ends by itself once Pending have the data
+	// Minor says that this node reaches most members, and serves most slots. Clients would then fare no better elsewhere.
+	Minor bool
 
 	In map[ring.Range]bool // the affected ranges; true where reads have no quorum either
 }
@@ -43,10 +46,27 @@ func (e *ShortageError) Error() string {
 		needed = "1 node"
 	}
 	short := fmt.Sprintf("%s fail for %s (a %s needs %s, and has %d)", e.failingOps(), where, e.Op, needed, e.Can)
+	if e.Minor {
+		short += "; these are the slots " + e.SlotNames()
+	}
 	if len(why) == 0 {
 		return short
 	}
 	return strings.Join(why, ", ") + ", so " + short
+}
+
+// SlotNames lists the affected slots, or the first few ranges of them.
+func (e *ShortageError) SlotNames() string {
+	const most = 8
+	var names []string
+	ranges := ring.JoinRanges(slices.Collect(maps.Keys(e.In)))
+	for _, r := range ranges[:min(len(ranges), most)] {
+		names = append(names, r.String())
+	}
+	if len(ranges) > most {
+		names = append(names, "and more")
+	}
+	return strings.Join(names, ", ")
 }
 
 // failingOps names the operations that fail in the affected slots.
@@ -112,6 +132,7 @@ func (rt *Router) Shortage() error {
 		return nil
 	}
 	slices.Sort(e.Pending)
+	e.Minor = 2*len(e.Unreachable) < len(all.of) && 2*e.Slots < ring.Slots
 	return &e
 }
 

@@ -56,7 +56,11 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $value }} of the nodes of {{ $labels.job }} cannot serve every key."
-          description: Their clients get errors. `dynaring cluster status` says which nodes are missing.
+          description: >-
+            Their clients get errors
+            {{- with printf "topk(1, dynaring_unavailable_slots{cluster_id='%s'} > 0)" $labels.cluster_id | query }}
+            in the slots {{ . | first | label "slots" }}{{ end }}.
+            `dynaring cluster status` says which nodes are missing.
           runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#clients-get-errors
 
       - alert: DynaringRequestsFailing

@@ -100,6 +100,16 @@ tests:
       - {series: 'dynaring_disk_free_bytes{instance="3"}', values: 5x40}
       - {series: 'dynaring_disk_size_bytes{instance="3"}', values: 100x40}
       - {series: 'dynaring_disk_bytes{instance="3"}', values: 90x40}
+      - {series: 'dynaring_unavailable_slots{instance="1",cluster_id="a1",slots="64-127"}', values: _ 64x40}
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: DynaringNoQuorum
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster_id: a1}
+            exp_annotations:
+              summary: 2 of the nodes of  cannot serve every key.
+              description: Their clients get errors in the slots 64-127. `dynaring cluster status` says which nodes are missing.
+              runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#clients-get-errors
     promql_expr_test:
       - expr: *firing
         eval_time: 40m

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // probeReply is a node's reply to an HTTP probe.
@@ -209,4 +211,21 @@ func TestStartInOrder(t *testing.T) {
 	c.n(2).kill()
 	c.n(3).kill()
 	c.n(1).wantReady("noquorum", "") // an outage, not a first start
+}
+
+// TestReadyWithLostSlots: nodes stay in their load balancer while they serve most slots, and name the others.
+func TestReadyWithLostSlots(t *testing.T) {
+	testenv.Medium(t)
+	t.Parallel()
+	c := startCluster(t, 3, "--n", "1", "--r", "1", "--w", "1") // so that one death loses slots
+	c.n(3).kill()
+	for _, s := range c.nodes[:2] {
+		s.wantReadyCode(http.StatusOK, "noquorum", "these are the slots ")
+		s.awaitRollout()
+	}
+	if o := dynaring(t, "cluster", "preflight", "-a", c.n(1).addr(), "--nodes", "n2"); o.code == 0 || !strings.Contains(o.stderr, "too few owners remain") {
+		t.Errorf("the preflight check of an only owner: %v", o)
+	}
+	c.n(2).kill()
+	c.n(1).wantReady("noquorum", "n2, n3 cannot be reached")
 }

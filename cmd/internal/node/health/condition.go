@@ -28,6 +28,8 @@ type Condition struct {
 	Status string            `json:"status"`           // ok, or a word for why the node cannot serve
 	Reason string            `json:"reason,omitempty"` // the same as a sentence
 	Apart  map[string]string `json:"apart,omitempty"`  // members of incompatible releases; other clusters
+
+	minor bool // it lacks only a quorum for a few slots: see [route.ShortageError.Minor]
 }
 
 // Err returns why the node cannot serve, nil if it can.
@@ -109,7 +111,8 @@ func (h *Checker) Condition() Condition {
 	err := h.Store.WriteError()
 	stall, cause := h.Store.Stall()
 	ejection := h.Mesh.Outliers.Own().Reason
-	short, shortage := h.Coordinator.Shortage(), (*route.ShortageError)(nil)
+	short := h.Coordinator.Shortage()
+	shortage, _ := errors.AsType[*route.ShortageError](short)
 	switch {
 	case errors.Is(err, storage.ErrFailed):
 		return not(conditionFailed, err.Error())
@@ -131,15 +134,19 @@ func (h *Checker) Condition() Condition {
 		return not(conditionStalled, fmt.Sprintf("%s has waited for its storage for %v, because %s", c.Node, stall.Round(time.Second), cause))
 	case ejection != "":
 		return not(conditionEjected, fmt.Sprintf("%s is ejected, and the others lead its slots, because %s", c.Node, ejection))
-	case errors.As(short, &shortage) && shortage.Transient:
-		return not(conditionTakingOver, short.Error())
-	case short != nil:
+	case shortage != nil:
+		if c.minor = shortage.Minor && !h.Draining(); shortage.Transient {
+			return not(conditionTakingOver, short.Error())
+		}
 		return not(conditionNoQuorum, short.Error())
 	case h.Draining():
 		return not(conditionLeaving, "the node has left but for its clients, and stops when they have gone")
 	}
 	return c
 }
+
+// Serves reports whether the node is of use to clients. A few lost slots must not take all nodes out of their load balancer.
+func (c Condition) Serves() bool { return c.Status == conditionOK || c.minor }
 
 // Healthy reports whether a restart would not help, which holds unless the disk has failed.
 func (c Condition) Healthy() bool { return c.Status != conditionFailed }
@@ -167,7 +174,7 @@ func Loading(node, reason string) Condition {
 // Ready returns the node's condition, and whether a load balancer may send it clients.
 func (h *Checker) Ready(ctx context.Context) (Condition, bool) {
 	c := h.Condition()
-	return c, c.Status == conditionOK || h.waitsForFirstStarts(ctx, c.Status)
+	return c, c.Serves() || h.waitsForFirstStarts(ctx, c.Status)
 }
 
 // waitsForFirstStarts reports whether the node lacks only members that have not been started

@@ -1,9 +1,12 @@
 package metrics
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/dynaring/dynaring/coordinator/route"
 )
 
 // collectMembership sends who this node is, and which other members it reaches. The cluster's ID
@@ -21,9 +24,20 @@ func (m *Collector) collectMembership(out chan<- prometheus.Metric) {
 				oneIf(mesh.Up(v, name)), clusterID, name)
 		}
 	}
+	m.collectShortage(out, clusterID)
 	info := prometheus.NewDesc("dynaring_node_info", "This node's cluster (empty until it joins), name and release.",
 		[]string{"cluster_id", "member", "version"}, nil)
 	out <- prometheus.MustNewConstMetric(info, prometheus.GaugeValue, 1, clusterID, mesh.Self, v.Members[mesh.Self].Version)
+}
+
+// collectShortage sends the slots that lack a quorum, in a label, so that an alert can name them.
+func (m *Collector) collectShortage(out chan<- prometheus.Metric, clusterID string) {
+	count, names := 0, ""
+	if short, ok := errors.AsType[*route.ShortageError](m.Status.Coordinator.Shortage()); ok {
+		count, names = short.Slots, short.SlotNames()
+	}
+	desc := prometheus.NewDesc("dynaring_unavailable_slots", "Slots in which some commands lack a quorum.", []string{"cluster_id", "slots"}, nil)
+	out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(count), clusterID, names)
 }
 
 // collectWarnings sends conditions that depend on the node's settings, so that an alert rule needs

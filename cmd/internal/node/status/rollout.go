@@ -32,7 +32,7 @@ func (g *RolloutGate) Ready(ctx context.Context) (health.Condition, bool) {
 	if g.open.Load() {
 		return c, ready
 	}
-	if c.Err() != nil { // it may be ready all the same, for peers that seem not to have started
+	if !c.Serves() { // it may be ready all the same, for peers that seem not to have started
 		return c, ready && r.Replica.Uptime() >= recoveryGrace
 	}
 	current := r.Mesh.View().Ring
@@ -60,8 +60,8 @@ func whyNotCaughtUp(own *Record, others []string, found map[string]Record) strin
 		if !answered && own.Peers[name] {
 			return name + " has not answered just now"
 		}
-		allServe = allServe && canServe(&s)
-		olderServes = olderServes || answered && isOlder(&s, own) && (canServe(&s) || own.Uptime < recoveryGrace)
+		allServe = allServe && s.Condition == health.OK
+		olderServes = olderServes || answered && isOlder(&s, own) && (servesLike(&s, own) || own.Uptime < recoveryGrace)
 	}
 	if !olderServes {
 		return ""
@@ -90,7 +90,7 @@ func whyBehind(own, other *Record) string {
 		return fmt.Sprintf("%s does not reach %s yet", other.Node, own.Node)
 	case !own.Peers[other.Node]:
 		return fmt.Sprintf("%s does not reach %s yet", own.Node, other.Node)
-	case !canServe(other):
+	case !servesLike(other, own):
 		return "" // with a full disk, say, it would never finish
 	case slices.ContainsFunc(other.Hints, func(h hint.Stats) bool { return h.Owner == own.Node && h.Cells > 0 }):
 		return fmt.Sprintf("%s still has hints for %s", other.Node, own.Node)
@@ -100,7 +100,8 @@ func whyBehind(own, other *Record) string {
 	return ""
 }
 
-func canServe(s *Record) bool { return s.Condition == health.OK }
+// servesLike reports whether a member serves no worse than this node, which may lack a few slots.
+func servesLike(s, own *Record) bool { return s.Condition == health.OK || s.Condition == own.Condition }
 
 // isOlder reports whether a's process has started before b's. A release that reports no uptime is
 // the one that a rolling upgrade replaces.

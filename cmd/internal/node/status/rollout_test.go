@@ -98,8 +98,9 @@ func TestSomeNodeIsReady(t *testing.T) {
 		}
 		all.stop(rapid.SampledFrom([]string{"none", "n1"}).Draw(t, "down"))
 		var waits []string
+		isMinor := rapid.Bool().Draw(t, "only a few slots lack a quorum")
 		for name, s := range all {
-			if canServe(s) {
+			if s.Condition == "ok" || s.Condition == "noquorum" && isMinor {
 				waits = append(waits, all.waitOf(name))
 			}
 		}
