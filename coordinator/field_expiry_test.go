@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -80,6 +81,24 @@ func TestCostOfReadsAmongExpiredFields(t *testing.T) {
 		time.Sleep(time.Hour)
 		check("HRANDFIELD h", "$-1\r\n", 1)
 		check("HGETALL h", "*0\r\n", 1)
+	})
+}
+
+// Another owner passes a read on to the leader only around a field's expiry, even among fields that have expired long ago.
+func TestLeaderReadsExpiringFields(t *testing.T) {
+	testenv.Medium(t)
+	bubble(t, 3, Options{}, func(r *rig) {
+		do, n := r.client(), r.nodes[r.list("h").Owners[1]]
+		addExpiredFields(func(line string) { do(n, line) }, 500, "v")
+		do(n, "HSETEX h EX 1000 FIELDS 1 later v")
+		do(n, "HSETEX h EX 20 FIELDS 1 soon v")
+		for i, want := range []int{0, 1, 0} {
+			time.Sleep(10 * time.Second)
+			r.count(peer.KindExec)
+			if do(n, "HGET h soon"); r.count(peer.KindExec) != want {
+				t.Errorf("%d s after the expiry, want %d forwarded reads", 10*(i-1), want)
+			}
+		}
 	})
 }
 

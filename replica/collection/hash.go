@@ -142,9 +142,15 @@ func (l *Loader) sampleByExpiry(count int) ([]version.Field, error) {
 
 // unexpiredNames returns the names of the first fields that expire after the Unix time now, in ms.
 func (l *Loader) unexpiredNames(now int64, limit int) ([][]byte, error) {
-	o := l.order(expiries, l.Rows.Walk)
-	o.index = &rank.Index{MarkSpacing: o.index.MarkSpacing} // the rows may be newer than the head, so the shared index must not cache them
+	o := l.uncachedExpiries()
 	return o.namesIn(version.ExpiryPosition(now+1), o.by.to, limit)
+}
+
+// uncachedExpiries is for rows that may be newer than the head, which the shared index must not cache.
+func (l *Loader) uncachedExpiries() *order {
+	o := l.order(expiries, l.Rows.Walk)
+	o.index = &rank.Index{MarkSpacing: o.index.MarkSpacing}
+	return o
 }
 
 func (l *Loader) isUnexpired(f *version.Field) bool {
