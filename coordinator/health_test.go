@@ -135,6 +135,19 @@ func TestSlowCoordinatorIsDegraded(t *testing.T) {
 	})
 }
 
+// When all owners' disks stall together, one of them still leads, and no stand-in that would know nothing of the order.
+func TestSharedStallKeepsAnOwnerLeading(t *testing.T) {
+	bubble(t, 5, Options{}, func(r *rig) {
+		out, p := r.outsider("k")
+		for _, owner := range p.Owners {
+			out.Degrade(owner, route.ErrSlowDisk)
+		}
+		if to, err := out.Route(key("k").Slot, command.RMW); to != p.Owners[1] || err != nil {
+			t.Errorf("%q leads for the owners %v: %v", to, p.Owners, err)
+		}
+	})
+}
+
 // Where one synced copy is enough, a write waits for the first disk that syncs, and the others are asked only if the leader's is late.
 func TestLateSyncIsHedged(t *testing.T) {
 	const stall = 2 * time.Second

@@ -14,7 +14,7 @@ func TestStoreFailures(t *testing.T) {
 		var s storeFailures
 		for i, after := range []time.Duration{0, 0, outageEndsAfter / 2, outageEndsAfter / 2, outageEndsAfter} {
 			time.Sleep(after)
-			if isFirst := s.add("n1"); isFirst != (i == 0 || after == outageEndsAfter) {
+			if isFirst := s.add("n1", false); isFirst != (i == 0 || after == outageEndsAfter) {
 				t.Errorf("failure %d begins an outage: %v", i, isFirst)
 			}
 			if time.Sleep(degradedFor - 1); !s.isRecent("n1", degradedFor) || s.isRecent("n2", degradedFor) {
