@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -268,9 +269,15 @@ func keptDirectory(name string) string {
 	return filepath.Join(root, "cmd/internal/blackbox/testdata/directories", name+".tar.gz")
 }
 
+// directoryLocks has a mutex for each of olderFormats, because two copies of a node cannot run on one machine.
+var directoryLocks sync.Map
+
 // unpackDirectory gives the node a data directory of olderFormats, which is that of a cluster with one member, n1.
 func (s *server) unpackDirectory(name string) {
 	s.t.Helper()
+	lock, _ := directoryLocks.LoadOrStore(name, new(sync.Mutex))
+	lock.(*sync.Mutex).Lock()
+	s.t.Cleanup(lock.(*sync.Mutex).Unlock) // the next node waits the moment until this one has ended
 	if err := os.MkdirAll(s.dataDir(), 0o700); err != nil {
 		s.t.Fatal(err)
 	}
