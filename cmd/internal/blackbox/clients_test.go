@@ -28,6 +28,7 @@ const (
 // job at least once.
 func TestClientsSurviveANode(t *testing.T) {
 	t.Parallel()
+	schedule(t, alone) // its clients keep the machine busy, and must get no error
 	c := startCluster(t, 3)
 	var plain, member []string
 	for _, s := range c.nodes {

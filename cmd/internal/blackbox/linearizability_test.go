@@ -30,6 +30,7 @@ func TestLinearizabilityOfStrictPipelines(t *testing.T) {
 }
 
 func checkAllPorts(t *testing.T, mixes []linearize.Mix, args ...string) {
+	schedule(t, alone) // a node that others starve is ejected, and the cluster is then not healthy
 	c := newSentinelCluster(t)
 	for _, s := range c.nodes {
 		s.args = append(s.args, args...)

@@ -127,11 +127,11 @@ func (m *scheduler) hasCapacity(c schedClass) bool {
 	return m.owners == c && len(m.running) < c.most()
 }
 
-// crowded reports whether the machine is running tests that tolerate many others.
+// crowded reports whether the machine is running tests that keep it busy: many at once, or one by itself.
 func (m *scheduler) crowded() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.owners == many
+	return m.owners != few
 }
 
 // tooSlow reports whether a latency is over its bound, and must fail the test. On a shared machine

@@ -94,6 +94,7 @@ func TestStrangersAndFewFiles(t *testing.T) {
 // TestBurstOfLogins: thousands of clients that connect at once, and then log in, all get in.
 func TestBurstOfLogins(t *testing.T) {
 	t.Parallel()
+	schedule(t, alone) // in a crowd, the test can take longer than a client has to log in
 	s := startGuarded(t, "--max-clients", "10000")
 	burst := openFlood(t, s.addr(), 8000, "")
 	for _, c := range burst.conns {

@@ -13,7 +13,7 @@ const (
 	memoryFree = 4 << 30
 )
 
-// nodeFolder returns a temporary folder for a node. While many tests run, it is on a tmpfs if
+// nodeFolder returns a temporary folder for a node. While the machine is busy, it is on a tmpfs if
 // that has enough space: the data still survives a killed process, and no test waits for
 // another test's syncs.
 func nodeFolder(t *testing.T) string {
