@@ -4,8 +4,9 @@
 // usage: php load.php plain|cluster SECONDS PORT...
 
 function check($got, $want) {
+    global $r;
     if ($got !== $want) {
-        fwrite(STDERR, var_export($got, true) . ', want ' . var_export($want, true) . "\n");
+        fwrite(STDERR, var_export($got, true) . ', want ' . var_export($want, true) . "; the last error reply: {$r->getLastError()}\n");
         exit(1);
     }
 }
@@ -29,9 +30,7 @@ function again(callable $call) {
 function connect(string $mode, array $ports) {
     if ($mode === 'cluster') {
         $seeds = array_map(fn ($port) => "127.0.0.1:$port", $ports);
-        $r = new RedisCluster(null, $seeds, 2, 2);
-        $r->setOption(RedisCluster::OPT_SLAVE_FAILOVER, RedisCluster::FAILOVER_ERROR);
-        return $r;
+        return new RedisCluster(null, $seeds, 2, 2);
     }
     $r = new Redis();
     $r->connect('127.0.0.1', $ports[0], 2);
