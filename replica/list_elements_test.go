@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -360,5 +361,36 @@ func TestListOfSeveralGenerations(t *testing.T) {
 	}
 	if n := g.get(k).NumFields(); n > 201 {
 		t.Errorf("the list has 200 elements, and %d fields are left", n)
+	}
+}
+
+// A read that misses the cache gets a list's length and its elements from one state, while others pop.
+func TestUncachedListIsNeverTorn(t *testing.T) {
+	g := startRig(t, storage.Options{}, Options{CacheBytes: 1})
+	defer g.close()
+	k, first := keyOf(1), version.Projection{Ranks: []version.Ranks{{From: 0, To: 0}}}
+	var values [][]byte
+	for left := 1500; left > 0; left-- {
+		values = append(values, fmt.Append(nil, left))
+	}
+	if _, err := g.update(Update{Key: k, Operation: &listWork{push: &version.Push{Values: values}}}); err != nil {
+		t.Fatal(err)
+	}
+	var done atomic.Bool
+	go func() {
+		defer done.Store(true)
+		for i := 1; i < len(values) && !t.Failed(); i++ {
+			if _, err := g.update(Update{Key: k, Projection: first, Operation: &listWork{ranks: first.Ranks}}); err != nil {
+				t.Error(err)
+			}
+		}
+	}()
+	for ; !done.Load(); runtime.Gosched() {
+		cell, err := g.GetProjection(k, first)
+		if list, ok := cell.View(1); !ok || err != nil {
+			t.Error(cell, err)
+		} else if _, value := list.At(0); string(value) != fmt.Sprint(list.Len()) {
+			t.Errorf("the list has %d elements, and begins as one of %s", list.Len(), value)
+		}
 	}
 }
