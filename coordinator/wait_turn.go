@@ -62,7 +62,7 @@ func (w *Waiter) pop(ctx context.Context, p *Pipeline, called []int) (reply comm
 	case !w.queued && len(called) == 1:
 		return w.popOnly(ctx, p, called)
 	case !w.queued:
-		return w.popFirst(ctx, p, called, true)
+		return w.popAny(ctx, p, called)
 	}
 	// What has woken the client may have filled an earlier key too, whose wakeup is on its way.
 	last := called[len(called)-1]
@@ -81,6 +81,30 @@ func (w *Waiter) popOnly(ctx context.Context, p *Pipeline, key []int) (command.R
 		cache.record(q, command.Drained{}, err == nil && reply.IsNothing())
 	}
 	return reply, err
+}
+
+// popAny is the first try of a client with several keys. If one key is filled while another is emptied, the
+// client finds nothing, although they were never all empty.
+func (w *Waiter) popAny(ctx context.Context, p *Pipeline, keys []int) (command.Reply, error) {
+	p.moment = &moment{began: time.Now()}
+	keys, err := w.existingKeys(ctx, p, keys)
+	allEmpty := len(keys) == 0 && !p.moment.mayBeTorn()
+	if p.moment = nil; err != nil {
+		return command.Reply{}, err
+	}
+	reply, err := w.popFirst(ctx, p, keys, false)
+	if err == nil && reply.IsNothing() && !allEmpty && !w.Held() {
+		w.tryBeforeTimeout(0)
+	}
+	return reply, err
+}
+
+// tryBeforeTimeout has the client try all keys once more, because a timeout says that they were empty. It uses the timer of a place.
+func (w *Waiter) tryBeforeTimeout(place int) {
+	if w.wait.Timeout > 0 {
+		w.behind = firstPlaces(w.wait.Keys())
+		w.wakeAfter(place, w.wait.Timeout)
+	}
 }
 
 // popFirst tries keys one after the other, until one has something or holds the client back. With
@@ -107,10 +131,7 @@ func (w *Waiter) popFirst(ctx context.Context, p *Pipeline, keys []int, probe bo
 			reply, err, passed[i] = command.Reply{}, nil, anyState
 		}
 		if reply.Held() == waitq.HeldIfLeft && !w.queued && len(keys) == 0 { // it has nothing else to wait for
-			if w.wait.Timeout > 0 {
-				w.behind = firstPlaces(w.wait.Keys())
-				w.wakeAfter(i, w.wait.Timeout)
-			}
+			w.tryBeforeTimeout(i)
 			return command.Reply{}, nil
 		}
 		if reply.Held() != waitq.NotHeld {

@@ -43,7 +43,7 @@ type Waiter struct {
 	served bool // it has popped an element
 
 	held   *heldAttempt        // nil: its last attempt was not held back
-	behind []int               // the places to try before it times out: on its arrival, one had elements for earlier clients
+	behind []int               // the places to try before it times out: it has not seen them all empty
 	timers map[int]*time.Timer // by place: see wakeAfter
 
 	refusal atomic.Pointer[error] // why it may wait no longer

@@ -65,7 +65,8 @@ func (w *blockedClient) setTimeout(timeout time.Duration, others int64) {
 }
 
 // maxTurnWait is how long after its timeout a client still waits for its turn at a key that has elements.
-const maxTurnWait = time.Second
+// Under overload, the pops of earlier clients can take that long.
+const maxTurnWait = 4 * time.Second
 
 // until returns when the wait times out; zero: never.
 func (w *blockedClient) until() time.Time {
