@@ -1,7 +1,10 @@
 package replica
 
 import (
+	"fmt"
+	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -101,6 +104,34 @@ func TestLeafHoldsTheCellThatWasRead(t *testing.T) {
 		case <-written:
 			return
 		default:
+		}
+	}
+}
+
+// Once a reader has seen a write, no Merkle leaf confirms a peer's older cell (invariant: linearizability).
+func TestLeafConfirmsNoOlderCell(t *testing.T) {
+	g := startRig(t, storage.Options{}, Options{CacheBytes: 1})
+	defer g.close()
+	k := keyOf(1)
+	for round := 0; round < 200 && !t.Failed(); round++ {
+		old, writes := wire.Query{Key: k, Digest: g.get(k).Digest(), Leaf: g.KeyLeaf(&k)}, []Update{}
+		for i := 100; i > 0; i-- { // the other keys delay its leaf
+			writes = append(writes, put(keyOf(i), fmt.Sprint("v", round)))
+		}
+		var done atomic.Bool
+		go func() {
+			defer done.Store(true)
+			if _, err := g.update(writes...); err != nil {
+				t.Error(err)
+			}
+		}()
+		for ; !done.Load(); runtime.Gosched() {
+			if g.get(k).Digest() == old.Digest {
+				continue
+			}
+			if a, _, err := (forPeers{g.Replica}).AnswerQuery(old, false, false); a.Status == wire.Same || err != nil {
+				t.Errorf("round %d: the answer for the older cell is %+v, %v", round, a, err)
+			}
 		}
 	}
 }

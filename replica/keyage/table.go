@@ -39,6 +39,9 @@ func (t *Table) EndChanges(slot uint16, now time.Duration) {
 	e.latest.Store(e.latest.Load()>>32<<32 | uint64(at))
 }
 
+// IsChanging reports whether a change in a slot has begun and not ended.
+func (t *Table) IsChanging(slot uint16) bool { return uint32(t[slot].latest.Load()) == changing }
+
 // Age returns for how long the key with a hash has been unchanged. It reads the clock last, so that no
 // change lies in its future. The age holds for a value that was read before the call.
 func (t *Table) Age(slot uint16, hash uint64, now func() time.Duration) time.Duration {
