@@ -99,6 +99,25 @@ func crash(fs *vfs.MemFS, rng *rand.Rand) *vfs.MemFS {
 	return fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rng})
 }
 
+// busyDisk can crash while logs are being recycled. MemFS takes a read lock twice for that, and deadlocks
+// if a clone comes between.
+type busyDisk struct {
+	*vfs.MemFS
+	mu sync.Mutex
+}
+
+func (d *busyDisk) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.MemFS.ReuseForWrite(oldname, newname, c)
+}
+
+func (d *busyDisk) crash(rng *rand.Rand) *vfs.MemFS {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return crash(d.MemFS, rng)
+}
+
 // A mode is a durability setting: which batches a node syncs, and which it counts as durable.
 var modes = map[string]struct {
 	sync     func(n int, rng *rand.Rand) bool
@@ -166,7 +185,7 @@ func TestCrashUnderConcurrentCommits(t *testing.T) {
 	testenv.Medium(t)
 	for seed := range 5 {
 		rng := rand.New(rand.NewPCG(uint64(seed), 0))
-		fs := vfs.NewCrashableMem()
+		fs := &busyDisk{MemFS: vfs.NewCrashableMem()}
 		s := open(t, small(fs))
 		var mu sync.Mutex
 		durable := 0
@@ -199,7 +218,7 @@ func TestCrashUnderConcurrentCommits(t *testing.T) {
 			mu.Lock()
 			before := durable
 			mu.Unlock()
-			crashed := open(t, small(crash(fs, rng)))
+			crashed := open(t, small(fs.crash(rng)))
 			if n := checkPrefix(t, crashed); n < before {
 				t.Fatalf("seed %d: %d batches were synced, %d found", seed, before, n)
 			}
