@@ -92,7 +92,7 @@ func (s *siteRun) addSite(site string, nodes int) {
 // setHome gives database 0 a home, and waits until all its nodes write.
 func (s *siteRun) setHome(site string) {
 	s.t.Helper()
-	s.want(site+"1", "DCLUSTER SITE HOME "+site+" DATABASES 0", "All sites refuse")
+	s.await(site+"1", "DCLUSTER SITE HOME "+site+" DATABASES 0", "All sites refuse") // gossip may have yet to end a suspension there
 	for _, node := range s.nodesOf(site) {
 		s.await(node, "DEL nothing", "(integer) 0")
 	}
