@@ -164,6 +164,7 @@ func TestLateSyncIsHedged(t *testing.T) {
 			if took := time.Since(began); reply != "1" || err != nil || took < want || took > want+2*route.PollInterval {
 				t.Errorf("with %d slow disks: %q, %v after %v, want about %v", slowDisks, reply, err, took, want)
 			}
+			time.Sleep(route.PollInterval) // the first answer can come before the second node is asked
 			if asked := r.count(peer.KindProbe); asked != min(slowDisks, 1)*2 {
 				t.Errorf("with %d slow disks, %d nodes were asked to sync", slowDisks, asked)
 			}

@@ -218,6 +218,7 @@ func TestReadyWithLostSlots(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
 	c := startCluster(t, 3, "--n", "1", "--r", "1", "--w", "1") // so that one death loses slots
+	eventually(t, "the cluster settles", c.n(1).settled)
 	c.n(3).kill()
 	for _, s := range c.nodes[:2] {
 		s.wantReadyCode(http.StatusOK, "noquorum", "these are the slots ")
