@@ -87,8 +87,8 @@ func TestFiltersRuleOutMostAbsentRows(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		for know() < rows*9/10 { // or the test times out
-			_ = g.get(inSlot(7, 2*rows)) // a miss requests a filter
+		for i := 0; know() < rows*9/10; i++ { // or the test times out
+			_ = g.get(inSlot(7, 2*rows+i)) // misses request a filter
 		}
 		g.close()
 		g = startRig(t, storage.Options{FS: fs}, Options{})

@@ -23,6 +23,8 @@ const (
 	// After a build, the slot's next one waits rebuildBackoff times as long as the build took.
 	// In a slot with much churn, deleted rows therefore stay false positives for a while.
 	rebuildBackoff = 20
+	// cellsPerMiss is about how many cells a build walks in the time of one lookup that misses.
+	cellsPerMiss = 32
 )
 
 // Options of Filters.
@@ -36,13 +38,14 @@ type Options struct {
 	Disabled bool // no filter is built, so no row is ruled out
 }
 
-// Filters are the Bloom filters of all slots. A slot's filter is built when a lookup misses in
+// Filters are the Bloom filters of all slots. A slot's filter is built when enough lookups have missed in
 // the store, and rebuilt when the slot has twice the rows that the filter was built from.
 type Filters struct {
 	Options
-	fresh bool // the store was empty: a slot without a filter has no rows
-	slots [storage.Slots]atomic.Pointer[bloom]
-	due   chan uint16
+	fresh  bool // the store was empty: a slot without a filter has no rows
+	slots  [storage.Slots]atomic.Pointer[bloom]
+	misses [storage.Slots]atomic.Uint32 // while the slot had no filter
+	due    chan uint16
 }
 
 // bloom is one slot's blocked Bloom filter: all four bits of a row are in one word. The zero
@@ -103,7 +106,7 @@ func (s *Filters) Absent(k cache.Key) bool {
 }
 
 // Screens reports whether a row that Absent has let pass probably exists: its slot has a complete
-// filter, or none at all. A slot has none until a lookup in it has missed, and the build has begun.
+// filter, or none at all. A slot has none until lookups in it have missed, and the build has begun.
 func (s *Filters) Screens(k cache.Key) bool {
 	slot, ok := rowkey.SlotOfRow(k.Row)
 	if !ok || k.Uncached {
@@ -113,10 +116,10 @@ func (s *Filters) Screens(k cache.Key) bool {
 	return f == nil || f.complete
 }
 
-// NoteMiss records that the store lacked a row, and requests a filter if the row's slot has
-// none.
+// NoteMiss records that the store lacked a row, and requests a first filter for its slot once the misses have
+// cost as much as a build. So the repair of a few keys after a start does not read their slots.
 func (s *Filters) NoteMiss(row []byte) {
-	if slot, ok := rowkey.SlotOfRow(row); ok && s.slots[slot].Load() == nil {
+	if slot, ok := rowkey.SlotOfRow(row); ok && s.slots[slot].Load() == nil && int(s.misses[slot].Add(1)) >= s.Cells(slot)/cellsPerMiss {
 		s.requestRebuild(slot)
 	}
 }
