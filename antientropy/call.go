@@ -17,6 +17,7 @@ import (
 type Peers interface {
 	peer.Caller
 	Up(name string) bool
+	Speaks(name string, v peer.Version) bool
 }
 
 // callTimeout bounds one request to another node.

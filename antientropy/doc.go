@@ -5,7 +5,7 @@
 //   - [Exchange] (merkle_*.go) compares Merkle trees with the other owners of each slot and
 //     repairs the cells that differ (section 4.7).
 //   - [Handoff] (hinted_handoff.go) delivers hints to their owners (section 4.6).
-//   - [Strays] (strays.go) returns cells that lie in slots of other nodes.
+//   - [Strays] (strays*.go) returns cells that lie in slots of other nodes, and drops slots that have moved.
 //   - [Rebalancer] (rebalance*.go) pulls the slots of which this node is a pending owner, and
 //     completes their handover (section 4.9).
 //   - [Decommission] (decommission.go) ends the membership of a node that leaves.

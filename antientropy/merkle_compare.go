@@ -45,10 +45,12 @@ type comparison struct {
 	// repair brings these cells in sync on both sides. sure is false if the slot must be
 	// compared again to know that they are. It leaves the deferred keys to another call.
 	repair func(ctx context.Context, keys []wire.Key) (deferred []wire.Key, sure bool, err error)
+	// diffLogs is [diffHistories] of a set of a slot's leaves. nil: a replica keeps no leaf log.
+	diffLogs func(ctx context.Context, slot, set uint16) (keys []wire.Key, unknown uint16, err error)
 	// awaitWrites gives writes in flight the time to arrive. nil: none are expected.
 	awaitWrites func(ctx context.Context) error
 	outcome
-	differed func(slot uint16) // called for each slot whose keys are listed
+	differed func(slot uint16) // called for each slot whose keys are compared
 	repaired func()            // called when some cells have been repaired; it may be nil
 }
 
@@ -181,7 +183,7 @@ func (c *comparison) compareLeaves(ctx context.Context, suspects []suspect) ([]s
 	var differing []suspect
 	var same []uint16
 	for i, s := range suspects {
-		if s.leaves &= differingLeaves(&local[i], &remote[i]); s.leaves != 0 {
+		if s.leaves &= merkle.DifferingLeaves(&local[i], &remote[i]); s.leaves != 0 {
 			differing = append(differing, s)
 		} else {
 			same = append(same, s.slot)
@@ -206,12 +208,17 @@ func (c *comparison) repairSlots(ctx context.Context, differing []suspect) error
 	return g.Wait()
 }
 
-// compareKeys lists the keys and digests in a set of a slot's leaves on both sides, and has the
-// differing cells repaired. It goes on if a disk is full, as later cells may be deletes.
-func (c *comparison) compareKeys(ctx context.Context, slot, set uint16) error {
+// compareKeys has the differing cells in a set of a slot's leaves repaired. Where the leaf logs do not name them, it
+// lists the keys and digests on both sides, which walks the slot. It goes on if a disk is full, as later cells may be deletes.
+func (c *comparison) compareKeys(ctx context.Context, slot, set uint16) (err error) {
 	c.differed(slot)
-	var local, remote listing
 	var keys, batch []wire.Key
+	if c.diffLogs != nil {
+		if keys, set, err = c.diffLogs(ctx, slot, set); err != nil {
+			return err
+		}
+	}
+	local, remote := listing{done: set == 0}, listing{done: set == 0}
 	var full error
 	allSure := true
 	for !local.ended() || !remote.ended() || len(keys) > 0 {
@@ -338,6 +345,22 @@ func (r *remoteTree) list(ctx context.Context, slot, set uint16, after []byte) (
 		return wire.Listing{}, fmt.Errorf("%s: %w", r.name, err)
 	}
 	return l, nil
+}
+
+// diffLogs is [comparison.diffLogs] of this tree and the local one.
+func (r *remoteTree) diffLogs(ctx context.Context, local *merkle.Tree, slot, set uint16) (keys []wire.Key, unknown uint16, err error) {
+	since := merkle.Leaves{Slot: slot, Set: set, Hash: local.Leaves(slot)}
+	body, err := r.ask(ctx, peer.KindLeafHistory, wire.AppendLeaves(nil, &since))
+	if err != nil {
+		return nil, 0, err
+	}
+	theirs, err := wire.DecodeLeafHistory(body, since)
+	if err != nil {
+		return nil, 0, fmt.Errorf("%s: %w", r.name, err)
+	}
+	ours := local.LeafHistory(theirs.Leaves)
+	keys, unknown = diffHistories(&ours, &theirs)
+	return keys, unknown, nil
 }
 
 // localTree is this node's Merkle tree.

@@ -207,7 +207,7 @@ func TestCompareLeavesWritesInFlightAlone(t *testing.T) {
 		synced, _ := compareDuringWrites(t, sides[0], sides[1], slots, func(context.Context) error {
 			differing := func(slot uint16) uint16 {
 				a, b := sides[0].slotLeaves(slot), sides[1].slotLeaves(slot)
-				return differingLeaves(&a, &b)
+				return merkle.DifferingLeaves(&a, &b)
 			}
 			before := []uint16{differing(0), differing(1), differing(2)}
 			for _, w := range inFlight {

@@ -1,8 +1,12 @@
 package antientropy
 
 import (
+	"bytes"
+	"slices"
+
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // This file is the pure part of a Merkle comparison: which hashes to ask for, and how to diff
@@ -44,14 +48,58 @@ func appendSlots(dst []uint16, r wire.SlotRange) []uint16 {
 // leaves are a replica's leaf hashes of one slot.
 type leaves = [merkle.LeavesPerSlot]uint64
 
-// differingLeaves returns the leaves that differ, as a bit set.
-func differingLeaves(local, remote *leaves) (set uint16) {
-	for i := range local {
-		if local[i] != remote[i] {
-			set |= 1 << i
+// diffHistories returns the keys whose cells differ, sorted, in the leaves that have had a common hash on both
+// sides. Those are the keys whose changes since then do not cancel out. unknown is the set of the other leaves.
+func diffHistories(local, remote *merkle.LeafHistory) (keys []wire.Key, unknown uint16) {
+	var changes []merkle.LeafChange
+	for leaf := range local.Hash {
+		if !local.Has(leaf) {
+			continue
+		}
+		since, ok := changesSinceCommonHash(local, remote, leaf)
+		if changes = append(changes, since...); !ok {
+			unknown |= 1 << leaf
 		}
 	}
-	return set
+	slices.SortFunc(changes, func(a, b merkle.LeafChange) int { return bytes.Compare(a.Row, b.Row) })
+	for len(changes) > 0 {
+		row, delta := changes[0].Row, uint64(0)
+		for ; len(changes) > 0 && bytes.Equal(changes[0].Row, row); changes = changes[1:] {
+			delta ^= changes[0].Delta
+		}
+		if delta != 0 {
+			slot, db, key, _ := rowkey.ParseCell(row) // a history has no other rows
+			keys = append(keys, wire.Key{Slot: slot, DB: db, Key: key})
+		}
+	}
+	return keys, unknown
+}
+
+// changesSinceCommonHash returns both sides' changes of a leaf since a hash that it has had on both.
+func changesSinceCommonHash(local, remote *merkle.LeafHistory, leaf int) (_ []merkle.LeafChange, ok bool) {
+	localChanges, localHashes := undoChanges(local, leaf)
+	remoteChanges, remoteHashes := undoChanges(remote, leaf)
+	undone := make(map[uint64]int, len(localHashes))
+	for n, hash := range localHashes {
+		undone[hash] = n
+	}
+	for m, hash := range remoteHashes {
+		if n, ok := undone[hash]; ok {
+			return append(localChanges[:n], remoteChanges[:m]...), true
+		}
+	}
+	return nil, false
+}
+
+// undoChanges returns the changes of a leaf, the newest first. hashes[n] is the leaf's hash without the first n.
+func undoChanges(h *merkle.LeafHistory, leaf int) (changes []merkle.LeafChange, hashes []uint64) {
+	hashes = []uint64{h.Hash[leaf]}
+	for _, c := range h.Changes {
+		if merkle.LeafOf(c.Row) == leaf {
+			changes, hashes = append(changes, c), append(hashes, hashes[len(changes)]^c.Delta)
+		}
+	}
+	return changes, hashes
 }
 
 // listing is the part of a replica's list of keys and digests that has not been compared yet.

@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -48,7 +49,7 @@ func TestChunksCoverTheSlots(t *testing.T) {
 func TestDifferingLeaves(t *testing.T) {
 	var a, b leaves
 	a[0], b[15], a[3], b[3] = 1, 1, 5, 5
-	if got := differingLeaves(&a, &b); got != 1<<0|1<<15 {
+	if got := merkle.DifferingLeaves(&a, &b); got != 1<<0|1<<15 {
 		t.Errorf("%b", got)
 	}
 }

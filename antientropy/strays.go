@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -61,6 +62,7 @@ type Strays struct {
 
 	history *ring.History // the ring history, and since when it is known; only Run uses them
 	since   time.Time
+	held    map[uint16]merkle.Leaves // by slot: what all owners in that history have confirmed (strays_held.go)
 
 	mu     sync.Mutex
 	status StraysStatus
@@ -99,14 +101,18 @@ func (s *Strays) Status() StraysStatus {
 // Count returns the number of strays. It returns 0 if this node is not a member, because it cannot
 // tell then.
 func (s *Strays) Count() (n int) {
-	v := s.views.View()
-	for _, st := range s.foreignRanges(v) {
-		if cells, _ := s.store.MayHold(st.Range.Lo, st.Range.Hi); !cells {
-			continue
-		}
-		for slot := int(st.Range.Lo); slot <= int(st.Range.Hi); slot++ {
-			n += int(s.store.Slot(uint16(slot)).Cells)
-		}
+	for _, st := range s.foreignRanges(s.views.View()) {
+		n += s.countCells(st.Range)
+	}
+	return n
+}
+
+func (s *Strays) countCells(slots ring.Range) (n int) {
+	if cells, _ := s.store.MayHold(slots.Lo, slots.Hi); !cells {
+		return 0
+	}
+	for slot := slots.Lo; slot <= slots.Hi; slot++ {
+		n += int(s.store.Slot(slot).Cells)
 	}
 	return n
 }
@@ -163,36 +169,43 @@ func (s *Strays) countReturned(cells, bytes int) {
 func (s *Strays) returnAll(ctx context.Context) error {
 	v := s.views.View()
 	if v.History != s.history {
-		s.history, s.since = v.History, time.Now()
+		s.history, s.since, s.held = v.History, time.Now(), map[uint16]merkle.Leaves{}
 	}
+	ranges, waits := s.returnableRanges(v)
+	ranges, unanswered := s.findHeld(ctx, ranges) // at once, while the owners' leaf logs reach back to the handover
 	if time.Since(s.since) < s.opts.MaxRequestTime {
 		return stall.ErrBusy
 	}
-	p := newStrayPage()
-	var waits error
+	return cmp.Or(s.returnUnheld(ctx, v, ranges), s.dropHeld(ctx, v, ranges), unanswered, waits)
+}
+
+// returnableRanges returns the ranges with strays whose owners are all up, and not changing.
+func (s *Strays) returnableRanges(v *gossip.View) (ranges []ring.Segment, waits error) {
 	for _, st := range s.foreignRanges(v) {
-		if cells, _ := s.store.MayHold(st.Range.Lo, st.Range.Hi); !cells {
+		if st.Preference.Changing() || len(st.Preference.Owners) == 0 || s.countCells(st.Range) == 0 {
 			continue
 		}
-		if st.Preference.Changing() || len(st.Preference.Owners) == 0 {
+		if down := stall.RequireUp(st.Preference.Owners, s.peers.Up); down != nil {
+			waits = down
 			continue
 		}
-		for slot := int(st.Range.Lo); slot <= int(st.Range.Hi); slot++ {
-			if s.store.Slot(uint16(slot)).Cells == 0 {
-				continue
-			}
-			if down := stall.RequireUp(st.Preference.Owners, s.peers.Up); down != nil {
-				waits = down
-				break
-			}
-			// Scan from this slot to the end of the range that has the same owners.
-			if err := s.scanRange(ctx, v, ring.Range{Lo: uint16(slot), Hi: st.Range.Hi}, st.Preference.Owners, &p); err != nil {
+		ranges = append(ranges, st)
+	}
+	return ranges, waits
+}
+
+// returnUnheld returns the cells of the leaves that are not held, key by key.
+func (s *Strays) returnUnheld(ctx context.Context, v *gossip.View, ranges []ring.Segment) error {
+	p := newStrayPage()
+	for _, st := range ranges {
+		for _, slots := range s.unheldRanges(st.Range) {
+			if err := s.scanRange(ctx, v, slots, st.Preference.Owners, &p); err != nil {
 				return err
 			}
-			break
 		}
 	}
-	return cmp.Or(s.flushPage(ctx, v, &p), p.diskFull, waits)
+	err := s.flushPage(ctx, v, &p)
+	return cmp.Or(err, p.diskFull)
 }
 
 // ownersAgreeOnRing reports whether all owners have the same ring history as v. It is called
@@ -228,7 +241,7 @@ func (p *strayPage) add(owners []string, cells []wire.KeyedCell, read time.Time)
 	p.cells, p.bytes = p.cells+len(cells), p.bytes+pageBytes(cells)
 }
 
-// scanRange adds the cells of a range to a page, and flushes the page whenever it is full.
+// scanRange adds the cells of a range that are not held to a page, and flushes the page whenever it is full.
 func (s *Strays) scanRange(ctx context.Context, v *gossip.View, slots ring.Range, owners []string, p *strayPage) error {
 	req := wire.ScanRequest{First: slots.Lo, Last: slots.Hi, Heads: true}
 	for {
@@ -238,7 +251,9 @@ func (s *Strays) scanRange(ctx context.Context, v *gossip.View, slots ring.Range
 		if err != nil {
 			return fmt.Errorf("reading strays: %w", err)
 		}
-		p.add(owners, found.Cells, read)
+		if cells := slices.DeleteFunc(found.Cells, s.isHeld); len(cells) > 0 {
+			p.add(owners, cells, read)
+		}
 		if p.cells >= straysPage || p.bytes >= s.store.Knobs.FrameBytes {
 			if err := s.flushPage(ctx, v, p); err != nil {
 				return err

@@ -13,8 +13,8 @@
 //	                                      │ cache, Applied
 //	                                      └▶ syncer ─ fsync ─▶ Durable
 //
-// Only bulk ingestion bypasses the lanes, and pauses them while it does. A cluster-wide snapshot pauses
-// them too ([Replica.PauseLanes]).
+// Only bulk ingestion and the drop of whole slots bypass the lanes, and pause them meanwhile. A cluster-wide
+// snapshot pauses them too ([Replica.PauseLanes]).
 //
 // Reads need no lane: [Reader.Get] answers from a cache of immutable cells, or else from the store.
 //
@@ -41,6 +41,7 @@
 //	workspace.go          runs a script's commands over this replica; minter.go gives them the leader's dots
 //	ingest.go, pull*.go   receive a range of slots, and one large collection
 //	tombstone.go          collects tombstones, and drops delivered hints and strays
+//	drop_slots.go         drops whole slots that have moved away
 //	repair.go             scrubs slots and repairs damaged rows
 //	spill.go, legacy.go   tidy up after missed writes, and after older releases
 //	peer.go               connects package serve to the lanes and the cache

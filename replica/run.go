@@ -35,6 +35,9 @@ const (
 	DefaultMaxSiblings = 128
 )
 
+// leafLogShare: the Merkle tree's leaf log takes this fraction (1/n) of Options.CacheBytes.
+const leafLogShare = 16
+
 // Options of a Replica.
 type Options struct {
 	Store *storage.Store
@@ -45,7 +48,7 @@ type Options struct {
 	Now func() time.Time
 	// Lanes is how many goroutines write; 0: half of GOMAXPROCS, at least 1.
 	Lanes int
-	// CacheBytes bounds the cell cache; 0: [cache.DefaultBytes]; < 0: no cache.
+	// CacheBytes bounds the cell cache and the leaf log; 0: [cache.DefaultBytes]; < 0: no cache.
 	CacheBytes int64
 	// ClockMax bounds the pairs in a vector clock, MaxSiblings the versions in a cell. They
 	// apply to client writes, never to merges. 0: the defaults; < 0: no bound.
@@ -81,9 +84,12 @@ func New(o Options) *Replica {
 		o.Lanes = max(1, runtime.GOMAXPROCS(0)/2)
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	o.Knobs, o.CacheBytes = cmp.Or(o.Knobs, knobs.Default()), cmp.Or(o.CacheBytes, cache.DefaultBytes)
+	leafLogBytes := min(o.CacheBytes/leafLogShare, int64(o.Knobs.LeafLogBytes))
+	o.CacheBytes -= leafLogBytes
 	r := &Replica{
-		Reader:        Reader{store: o.Store, cache: cache.New(cmp.Or(o.CacheBytes, cache.DefaultBytes)), damage: damage.NewTracker(o.Logger)},
-		Knobs:         cmp.Or(o.Knobs, knobs.Default()),
+		Reader:        Reader{store: o.Store, cache: cache.New(o.CacheBytes), damage: damage.NewTracker(o.Logger)},
+		Knobs:         o.Knobs,
 		durability:    o.Store.Durability(),
 		clock:         o.Clock,
 		now:           o.Clock.WallMillis,
@@ -95,6 +101,7 @@ func New(o Options) *Replica {
 		isOnlyCopy:    o.IsOnlyCopy,
 		mayFreeValues: o.MayFreeValues,
 		confirming:    make(chan struct{}, 1),
+		dropping:      make(chan struct{}, 1),
 		pausing:       make(chan struct{}, 1),
 
 		RequestMemory: o.RequestMemory,
@@ -106,7 +113,7 @@ func New(o Options) *Replica {
 	r.stager, r.ingester = stager{r}, ingester{r: r}
 	r.recent.MinBytes, r.recent.MaxBytes = r.Knobs.RecentBytes, r.Knobs.RecentLogBytes
 	r.indexes.Ranks().MarkSpacing = r.Knobs.MarkSpacing
-	r.prefetchLimit = prefetchLimit(cmp.Or(o.CacheBytes, cache.DefaultBytes))
+	r.prefetchLimit = prefetchLimit(o.CacheBytes)
 	r.collections = &collection.Reader{
 		Store: o.Store, Cache: rowCache{&r.Reader}, Indexes: &r.indexes, Damage: r.damage, Knobs: &r.Knobs,
 		Now: func() int64 { return r.now() },
@@ -114,12 +121,12 @@ func New(o Options) *Replica {
 	inLane := func(slot uint16, do func() error) error { return r.inLane(slot, func(*lane) error { return do() }) }
 	maintainer, err := merkle.Open(context.Background(), merkle.Options{
 		Store: o.Store, Lanes: o.Lanes, Now: r.now, Damaged: r.damage.Note, Log: o.Logger,
-		InLane: inLane,
+		InLane: inLane, LeafLogBytes: int(leafLogBytes),
 	})
 	r.maintainer, r.Tree, r.tree = maintainer, maintainer.Tree, maintainer.Tree
 	r.Scanner = scan.New(r.Tree, r.collections)
 	r.server = serve.New(serve.Options{
-		Replica: forPeers{r}, Store: o.Store, Tree: r.Tree, Scanner: r.Scanner, ErrorCode: errorCode,
+		Replica: forPeers{r}, Store: o.Store, Tree: r.Tree, Scanner: r.Scanner, Damage: r.damage, ErrorCode: errorCode,
 		Unconfirmed: &r.Unconfirmed, Pace: o.Pace, Log: o.Logger, Panics: o.Panics, Knobs: &r.Knobs,
 	})
 	r.bigKeys = bigkeys.New(bigkeys.Options{Store: o.Store, Head: r.GetShallow, Throttle: r.server.Throttle, Now: r.now, Log: o.Logger})

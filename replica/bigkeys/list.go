@@ -83,6 +83,17 @@ func (l *list) Note(slot uint16, row []byte, cell *version.Cell, now int64) {
 	l.updateEntry(e, row, cell, now)
 }
 
+// ForgetSlots records that all keys of some slots have been dropped.
+func (l *list) ForgetSlots(slots []uint16) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, e := range l.mu.entries {
+		if slices.Contains(slots, e.Slot) {
+			l.removeEntry(e)
+		}
+	}
+}
+
 // addEntry adds a reserved entry. l.mu is held.
 func (l *list) addEntry(k wire.Key) *entry {
 	e := &entry{Key: Key{Slot: k.Slot}, reserved: true}

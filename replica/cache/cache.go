@@ -211,7 +211,7 @@ func (c *Cache) Evict(k Key) {
 // repair.
 func (c *Cache) EvictPrefix(prefix []byte) {
 	for i := range c.shards {
-		c.shards[i].removePrefix(prefix)
+		c.shards[i].sweep(func(row []byte) bool { return bytes.HasPrefix(row, prefix) })
 	}
 }
 

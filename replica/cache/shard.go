@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -20,6 +21,7 @@ type shard struct {
 	used, limit int64
 	evictions   uint64
 	probation   probation
+	excluded    *rowkey.SlotSet // see [Cache.Exclude]; nil: no row is
 
 	gates [gatesPerShard]gate
 
@@ -142,7 +144,7 @@ func (s *shard) put(k Key, now Content, asNew flags) {
 			now.Cell, cost = outline.Cell(), objectCost(k.Row, outline.Cell())
 		}
 	}
-	fits := cost <= s.limit/maxEntryShare
+	fits := cost <= s.limit/maxEntryShare && (s.excluded == nil || !s.excluded.HasRow(k.Row))
 	b := bucket{tag: tagOf(k.Hash), class: class, flags: flagsOf(now.Cell)}
 	switch old := s.index.find(b.tag); {
 	case old == nil:
@@ -254,20 +256,6 @@ func (s *shard) remove(b *bucket) {
 	}
 	s.index.find(moved).at = b.at
 	s.index.remove(b.tag)
-}
-
-func (s *shard) removePrefix(prefix []byte) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var tags []uint32
-	for _, b := range s.index.buckets {
-		if b.tag != 0 && bytes.HasPrefix(s.row(&b), prefix) {
-			tags = append(tags, b.tag)
-		}
-	}
-	for _, tag := range tags {
-		s.remove(s.index.find(tag))
-	}
 }
 
 // removeObject is [slab.remove] for objects.

@@ -200,6 +200,11 @@ func (t *Tracker) InSlot(slot uint16) bool {
 	return len(t.selectRows(func(e *entry) bool { return e.awaitsRepair() && e.slot == slot })) > 0
 }
 
+// HasSlot reports whether a cell of the slot is damaged, even if it is lost.
+func (t *Tracker) HasSlot(slot uint16) bool {
+	return len(t.selectRows(func(e *entry) bool { return !e.hint && e.slot == slot })) > 0
+}
+
 // CountFound counts damaged rows that were deleted without being tracked.
 func (t *Tracker) CountFound(rows int) { t.found.Add(uint64(rows)) }
 

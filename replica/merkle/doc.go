@@ -13,13 +13,14 @@
 //
 // Each lane reports a batch's changes to its [Writer], which adds one journal row to that batch. So
 // the tree always matches the store, even after a crash. A [Maintainer] loads the tree, checkpoints
-// it (journal.go), and runs the recounts.
+// it (journal.go), and runs the recounts. The latest changes also stay in memory, with their keys (leaf_log.go).
 //
 // # What depends on the tree
 //
 // Equal hashes must mean equal cells. A wrong hash does more than delay a repair:
 //
 //   - Anti-entropy skips what has equal hashes, within a site and between sites (antientropy, replica/serve).
+//   - An old owner drops a slot whose leaves all owners have had (replica/drop_slots.go; invariant: no lost writes).
 //   - A replica with the same leaf confirms a quorum read without reading the row (replica/leaf_read.go;
 //     invariant: read your writes). Packages quorum and forward of the coordinator send the leaves.
 //   - A replica with the same leaf merges a write into the sender's copy of the cell instead of its own

@@ -17,6 +17,8 @@ type Options struct {
 	Store *storage.Store
 	Lanes int
 	Now   func() int64 // Unix ms
+	// LeafLogBytes bounds the leaf logs of all lanes together.
+	LeafLogBytes int
 	// InLane runs fn in the lane of a slot, between two of its batches, and waits for it. That
 	// lane is slot % Lanes.
 	InLane func(slot uint16, fn func() error) error
@@ -39,7 +41,8 @@ func Open(ctx context.Context, o Options) (*Maintainer, error) {
 	k := &Maintainer{Tree: &Tree{began: time.Now()}, o: o, journal: journal{due: make(chan struct{}, 1)}}
 	k.data.toggled = make(chan struct{}, 1)
 	for lane := range o.Lanes {
-		k.writers = append(k.writers, &Writer{tree: k.Tree, journal: &k.journal, lane: uint16(lane)})
+		k.logs = append(k.logs, newLeafLog(o.LeafLogBytes/o.Lanes))
+		k.writers = append(k.writers, &Writer{tree: k.Tree, journal: &k.journal, log: k.logs[lane], lane: uint16(lane)})
 	}
 	return k, k.load(ctx)
 }

@@ -16,6 +16,7 @@ import (
 type Tree struct {
 	began     time.Time // when Open was called
 	data      dataBytes
+	logs      []*leafLog                                 // by lane
 	otherKeys [storage.Slots]atomic.Pointer[[]*slotKeys] // of the other databases than 0 that have had keys; copy-on-write
 	recount   atomic.Pointer[recount]                    // the running one. No pointers below, so the garbage collector skips the rest
 	slots     [storage.Slots]slotCounts
@@ -48,6 +49,7 @@ type slotCounts struct {
 	changed     atomic.Int64 // Uptime, 0: not since Open
 	unsaved     atomic.Bool  // changed since the slot's row was written
 	changeIndex int32        // lane only: 1 + the slot's index in Writer.list; 0: none
+	newest      logLink      // its latest entry in the leaf log, whose mutex guards this
 }
 
 // Summary returns a slot's leaves and counts.

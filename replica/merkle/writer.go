@@ -15,6 +15,7 @@ import (
 type Writer struct {
 	tree      *Tree
 	journal   *journal
+	log       *leafLog
 	lane      uint16
 	next      uint64        // the sequence number of the next row
 	published atomic.Uint64 // rows below this number are in the tree
@@ -35,6 +36,7 @@ type slotChange struct {
 	Summary              // without its Keys
 	keys    []keysChange // of the databases whose keys have changed
 	reset   bool         // the last recounts are void
+	newest  logLink      // the slot's latest entry in the leaf log
 }
 
 // changeOf returns the change of slot, and begins one if there is none. The pointer is valid until
@@ -52,7 +54,7 @@ func (w *Writer) changeOf(slot uint16) *slotChange {
 	s.changeIndex = int32(len(w.list))
 	n := &w.list[len(w.list)-1]
 	n.slot, n.mask, n.Cells, n.Collectable, n.OtherDBs = slot, 0, s.cells.Load(), s.collectable.Load(), s.others.Load()
-	n.keys, n.reset, n.Bytes = n.keys[:0], false, s.bytes.Load()
+	n.keys, n.reset, n.Bytes, n.newest = n.keys[:0], false, s.bytes.Load(), s.newest
 	return n
 }
 
@@ -76,7 +78,12 @@ func (w *Writer) Update(row []byte, slot uint16, was, now *version.Cell) {
 	}
 	n := w.changeOf(slot)
 	h := hashRow(row)
-	n.flip(leafOf(h), itemOf(h, was)^itemOf(h, now))
+	delta := itemOf(h, was) ^ itemOf(h, now)
+	n.flip(leafOf(h), delta)
+	if now == nil {
+		delta |= logRemoval
+	}
+	n.newest = w.log.append(n.newest, row, delta)
 	n.Cells += count(now != nil) - count(was != nil)
 	n.Collectable += count(isCollectable(now)) - count(isCollectable(was))
 	if before != after {
@@ -130,6 +137,7 @@ func (w *Writer) Add(slot uint16, in *Item) {
 func (w *Writer) Replace(slot uint16, summary Summary) {
 	n := w.changeOf(slot)
 	n.mask, n.Summary, n.reset = 1<<LeavesPerSlot-1, summary, true
+	n.newest = 0 // cells may have been lost
 	for i := range n.Hash {
 		n.Hash[i] ^= w.tree.hash[slot][i].Load()
 	}
@@ -203,6 +211,7 @@ func (w *Writer) End(err error) {
 
 func (w *Writer) publish() {
 	now, growth := max(int64(w.tree.Uptime()), 1), int64(0)
+	w.log.mu.Lock()
 	for i := range w.list {
 		n := &w.list[i]
 		s := &w.tree.slots[n.slot]
@@ -224,8 +233,9 @@ func (w *Writer) publish() {
 		if !s.unsaved.Load() {
 			s.unsaved.Store(true) // last: else saveLeaves could clear it too early
 		}
-		s.changeIndex = 0
+		s.changeIndex, s.newest = 0, n.newest
 	}
+	w.log.mu.Unlock()
 	w.publishBytes(growth)
 }
 

@@ -2,6 +2,7 @@ package pin
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/zeebo/xxh3"
@@ -39,7 +40,10 @@ func KeysOf(cells []wire.KeyedCell) []Key {
 
 // Table holds the pins and touches of a replica. Times are the replica's uptime. The zero value is
 // ready, and its methods may be used concurrently.
-type Table struct{ shards [shards]shard }
+type Table struct {
+	shards     [shards]shard
+	allTouched atomic.Int64 // the time of the last TouchAll
+}
 
 type shard struct {
 	mu     sync.Mutex
@@ -118,6 +122,9 @@ func (t *Table) Touch(k Key, now time.Duration) {
 	s.touch(k, now)
 }
 
+// TouchAll is Touch of all keys.
+func (t *Table) TouchAll(now time.Duration) { t.allTouched.Store(int64(now)) }
+
 // Pin pins keys until Unpin, which must get the same time since. A key may be pinned several times.
 func (t *Table) Pin(keys []Key, since time.Duration) {
 	for _, k := range keys {
@@ -151,7 +158,7 @@ func (t *Table) Unpin(keys []Key, since, now time.Duration) {
 func (t *Table) Inspect(k Key, now time.Duration) (pinned, recent bool) {
 	s := t.lockShard(k)
 	defer s.mu.Unlock()
-	return s.counts[k].all > 0, now < QuietPeriod || s.current.hasRecent(k, now) || s.previous.hasRecent(k, now)
+	return s.counts[k].all > 0, now-time.Duration(t.allTouched.Load()) < QuietPeriod || s.current.hasRecent(k, now) || s.previous.hasRecent(k, now)
 }
 
 // HasOldPin reports whether a key may have a pin that began over QuietPeriod ago, or before the start of

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"maps"
 	"sync"
 
 	"github.com/dynaring/dynaring/storage/codec"
@@ -93,6 +94,18 @@ func (l *Log) Forget(hash uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.newest, hash)
+}
+
+// ForgetRows is Forget for all collections whose rows match.
+func (l *Log) ForgetRows(match func(row []byte) bool) {
+	l.mu.Lock()
+	all := maps.Clone(l.newest)
+	l.mu.Unlock()
+	for hash, last := range all {
+		if e, ok := l.entry(last.at); ok && match(e.row) {
+			l.Forget(hash)
+		}
+	}
 }
 
 // maxDeltaBytes returns the size of the largest delta that is returned for a collection.

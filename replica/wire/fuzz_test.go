@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -33,6 +34,8 @@ func messages(t testing.TB) []message {
 	row := rowkey.AppendCell(nil, 7, key.DB, key.Key)
 	one := CountRequest{Ranges: []SlotRange{{1, 2}}}
 	rows := append(codec.AppendBytes(codec.AppendBytes(nil, row), storage.AppendChecksummed(nil, row, cell.Bytes())), 0, 1)
+	leaves := merkle.Leaves{Slot: 7, Set: 5}
+	history := merkle.LeafHistory{Leaves: leaves, Changes: []merkle.LeafChange{{Row: rowkey.AppendCell(nil, 7, 0, key.Key), Delta: 3}}}
 	return []message{
 		{"rows to ask for", AppendRowsRequest(nil, 1, 2, []byte("r")), func(b []byte) error { _, _, _, err := DecodeRowsRequest(b); return err }},
 		{"rows", rows, func(b []byte) error { _, err := DecodeRows(b, 7, 9); return err }},
@@ -52,6 +55,10 @@ func messages(t testing.TB) []message {
 		{"hashes", AppendHashes(nil, []SlotRange{{3, 3}}, true), func(b []byte) error { _, _, err := DecodeHashes(b); return err }},
 		{"hashed", AppendHashed(nil, []uint64{1, 2}), func(b []byte) error { _, err := DecodeHashed(b, 2); return err }},
 		{"list", AppendList(nil, 7, 1<<15, []byte("r"), 3), func(b []byte) error { _, _, _, _, err := DecodeList(b); return err }},
+		{"leaves", AppendLeaves(nil, &leaves), func(b []byte) error { _, err := DecodeLeaves(b); return err }},
+		{"history", AppendLeafHistory(nil, history), func(b []byte) error { _, err := DecodeLeafHistory(b, leaves); return err }},
+		{"holds", AppendHolds(nil, []merkle.Leaves{leaves}), func(b []byte) error { _, err := DecodeHolds(b); return err }},
+		{"held", AppendHeld(nil, []uint16{5}), func(b []byte) error { _, err := DecodeHeld(b, 1); return err }},
 		{"report", AppendReport(nil, &ChangeBatch{All: AllClients, Events: []Event{{1 << 9, "set", key, 0}, {1 << 6, "expired", key, 7}}, Changes: []Change{{Key: key, By: 3, From: 4, To: 5, Source: Origin, WeakRead: true}}}), func(b []byte) error { _, err := DecodeReport(b); return err }},
 		{"follow", AppendSubscription(nil, Subscription{Changes: true, Events: 300}), func(b []byte) error { _, err := DecodeSubscription(b); return err }},
 		{"followed", AppendSubscriptionAck(nil, SubscriptionAck{Number: 5}), func(b []byte) error { _, err := DecodeSubscriptionAck(b); return err }},

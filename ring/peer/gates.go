@@ -9,6 +9,7 @@ const (
 	VersionHealth     Version = 8 // readiness in KindHealth instead of KindHeartbeat, and idle connections that take turns at pings
 	VersionShards     Version = 8 // replica ports in the slot table, and the broadcast of a node that stops
 	VersionDelegation Version = 8 // KindDelegate
+	VersionLeafLog    Version = 8 // KindLeafHistory and KindHolds
 	VersionScanPrefix Version = 8 // the prefix of a KindScan
 	VersionOrder      Version = 8 // the fence of a forwarded SET, and the ages of keys in the answers of a slot's leader
 	VersionDirectory  Version = 8 // the subscriptions that a node advertises in KindBroadcast

@@ -202,6 +202,25 @@ func SlotRows(first, last uint16) (from, to []byte) {
 	return AppendSlotStart(nil, first), AppendSlotStart(nil, last+1)
 }
 
+// AllSlotRows returns the ranges [from, to) of the cells of slots first to last, their fields and their index rows.
+func AllSlotRows(first, last uint16) (ranges [][2][]byte) {
+	for _, kind := range []byte{KindCell, KindField, kindExpiring} {
+		from, to := SlotRows(first, last)
+		from[0], to[0] = kind, kind
+		ranges = append(ranges, [2][]byte{from, to})
+	}
+	return ranges
+}
+
+// SlotSet is a set of slots.
+type SlotSet [numSlots]bool
+
+// HasRow reports whether a row holds a cell or a field in one of the slots.
+func (s *SlotSet) HasRow(row []byte) bool {
+	slot, ok := SlotOfRow(row)
+	return ok && s[slot%numSlots]
+}
+
 // DBRows returns the rows of the cells of a database in a slot: [from, to).
 func DBRows(slot uint16, db uint8) (from, to []byte) {
 	if db == 0 { // the last one
