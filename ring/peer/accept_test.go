@@ -68,5 +68,11 @@ func TestConnectionsAreBounded(t *testing.T) {
 		if s := b.Stats(); len(s) != maxInbound {
 			t.Errorf("%d connections", len(s))
 		}
+		b.SetPeers(map[string]string{"member": "nowhere"}) // each member brings its own room
+		n.raw(t, "b", "member", Foreground)
+		n.raw(t, "b", "member", Bulk)
+		if synctest.Wait(); len(b.links(nil)) != maxInbound+classes {
+			t.Errorf("%d connections with those of a member", len(b.links(nil)))
+		}
 	})
 }

@@ -73,7 +73,7 @@ func TestFramesSurviveAnyChunking(t *testing.T) {
 		want := rapid.SliceOfN(rapid.Custom(drawFrame), 0, 20).Draw(t, "frames")
 		for i := range want {
 			if rapid.IntRange(0, 29).Draw(t, "large") == 0 {
-				want[i].body = bytes.Repeat([]byte{byte(i)}, rapid.SampledFrom([]int{readBuffer - 30, readBuffer, 3 * readBuffer}).Draw(t, "size"))
+				want[i].body = bytes.Repeat([]byte{byte(i)}, rapid.SampledFrom([]int{idleReadBuffer - 30, idleReadBuffer, readBuffer - 30, readBuffer, 3 * readBuffer}).Draw(t, "size"))
 			}
 		}
 		var stream []byte

@@ -46,6 +46,7 @@ const MaxFrame = 516 << 20
 // Limits that are not configurable.
 const (
 	readBuffer       = 128 << 10 // bytes; larger frames are read into a buffer of their own
+	idleReadBuffer   = 4 << 10   // until a connection has filled it: most of a large cluster's never do
 	writeChunk       = 1 << 20   // bytes handed to one Write
 	writeTimeout     = 4 * time.Second
 	connectTimeout   = 3 * time.Second // dial and handshake
@@ -60,7 +61,7 @@ const (
 	refusalInterval  = 10 * time.Second      // the least time between two warnings of refusals
 	maxRefusals      = 256                   // refusals remembered, so as not to log them again
 	maxDiscard       = 64 << 10              // bytes read from a refused peer, within connectTimeout
-	maxInbound       = 1024                  // accepted connections
+	maxInbound       = 1024                  // accepted connections, besides one of each class for each peer
 	maxFailureText   = 1024                  // bytes
 	maxInFlightLimit = 1 << slotBits
 )
