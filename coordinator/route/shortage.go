@@ -109,6 +109,9 @@ func (rt *Router) Shortage() error {
 			e.Degraded = append(e.Degraded, m.Name)
 		}
 	}
+	if !v.Ring.Changing() && all.writable >= max(len(all.of), v.Ring.Config().N) {
+		return nil // the usual case, for which a Sentinel asks four times a second
+	}
 	for _, s := range v.Ring.Ranges() {
 		op, need, can, lost := all.missingQuorum(s.Preference, rt.opts.R, rt.opts.W)
 		if op == "" {

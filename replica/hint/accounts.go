@@ -200,6 +200,9 @@ func (o *Owner) Stats() Stats {
 		Owner: o.name, Cells: o.cells.Load(), Bytes: o.bytes.Load(), Full: o.full.Load(),
 		Stored: o.stored.Load(), Dropped: o.dropped.Load(),
 	}
+	if s.Cells == 0 { // most accounts are empty, and all are polled
+		return s
+	}
 	for i := range o.slots {
 		if at := o.slots[i].oldest.Load(); at != 0 && (s.Oldest == 0 || at < s.Oldest) {
 			s.Oldest = at

@@ -60,7 +60,7 @@ func (m *Mesh) PeerStates(v *gossip.View, up map[string]bool, now time.Time) map
 // connections survive a change of the secret, so gossip may notice first.
 func (m *Mesh) WithOtherSecret() []string {
 	names := m.Gossip.MembersWithOtherSecret()
-	for _, s := range m.Peers.Stats() {
+	for _, s := range m.Peers.Unconnected() {
 		if s.OtherSecret && s.Class == peer.Foreground && !slices.Contains(names, s.Name) {
 			names = append(names, s.Name)
 		}
@@ -72,7 +72,7 @@ func (m *Mesh) WithOtherSecret() []string {
 // no protocol version in common or refuse a certificate. The values give the reason and advice.
 func (m *Mesh) Incompatible() map[string]string {
 	out := map[string]string{}
-	for _, s := range m.Peers.Stats() {
+	for _, s := range m.Peers.Unconnected() {
 		if s.Incompatible != "" && !s.Connected {
 			out[s.Name] = s.Incompatible
 		}

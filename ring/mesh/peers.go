@@ -93,6 +93,14 @@ func (l *Peers) Stats() []peer.Stats {
 	return nil
 }
 
+// Unconnected describes the connections that this node dials in vain.
+func (l *Peers) Unconnected() []peer.Stats {
+	if p := l.now.Load(); p != nil {
+		return p.Unconnected()
+	}
+	return nil
+}
+
 // ProbeTLS reports whether other TLS settings would work: see [peer.Peers.ProbeTLS].
 func (l *Peers) ProbeTLS(ctx context.Context, t peer.TLS) error {
 	if p := l.now.Load(); p != nil {

@@ -63,13 +63,9 @@ type Stats struct {
 // Stats returns the connections sorted by name and class, dialled before accepted.
 func (p *Peers) Stats() []Stats {
 	var all []Stats
-	for name, r := range *p.table.Load() {
+	for _, r := range *p.table.Load() {
 		for class := range Class(classes) {
-			s := Stats{Name: name, Addr: r.addr, Class: class, Known: time.Duration(p.now() - r.since)}
-			r.conns[class].describe(&s)
-			a := r.latency.overall()
-			s.Latency, s.LateAfter = time.Duration(a.mean), a.late()
-			all = append(all, s)
+			all = append(all, p.describeDialled(r, class))
 		}
 	}
 	for _, l := range p.links(nil) {
@@ -82,10 +78,35 @@ func (p *Peers) Stats() []Stats {
 			all = append(all, s)
 		}
 	}
+	return sortStats(all)
+}
+
+func sortStats(all []Stats) []Stats {
 	slices.SortFunc(all, func(a, b Stats) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Class, b.Class), cmpBool(a.Accepted, b.Accepted))
 	})
 	return all
+}
+
+// Unconnected describes the connections that this node dials in vain, sorted by name and class. Unlike Stats, it is
+// cheap in a large cluster.
+func (p *Peers) Unconnected() (all []Stats) {
+	for _, r := range *p.table.Load() {
+		for class := range Class(classes) {
+			if r.conns[class].link.Load() == nil {
+				all = append(all, p.describeDialled(r, class))
+			}
+		}
+	}
+	return sortStats(all)
+}
+
+func (p *Peers) describeDialled(r *remote, class Class) Stats {
+	s := Stats{Name: r.name, Addr: r.addr, Class: class, Known: time.Duration(p.now() - r.since)}
+	r.conns[class].describe(&s)
+	a := r.latency.overall()
+	s.Latency, s.LateAfter = time.Duration(a.mean), a.late()
+	return s
 }
 
 // describe fills in the statistics of an outbound and its connection.
