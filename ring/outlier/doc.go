@@ -1,8 +1,10 @@
 // Package outlier is the members' health checks, and outlier detection. It ejects a node that fails in part, so that
 // the others lead its slots.
 //
-// One message carries all that a node says of itself: whether it is ejected, can store, and is ready for clients. A node
-// has a fixed budget of these. Ordinary requests are the evidence about its neighbours, and health checks fill the gaps.
+// One message carries all that a node says of itself: whether it is ejected, can store, and is ready for clients, and how
+// near it is to max-data. A node has a fixed budget of these.
+//
+// Ordinary requests are the evidence about its neighbours, and health checks fill the gaps.
 // A neighbour whose answers are late, while those of the others are quick, is told so. Each node then judges only
 // itself, so all agree on the verdict: it is ejected if most neighbours accuse it, if it cannot connect out, or if it
 // lacks its disk or its CPU. It returns after a probation without trouble, so a node that flaps stays out.

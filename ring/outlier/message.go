@@ -8,7 +8,7 @@ import (
 
 // message is a health check, and also its answer:
 //
-//	start 8, sequence uvarint, state 1, flags 1, accused 8, readiness as bytes, padding
+//	start 8, sequence uvarint, state 1, flags 1, accused 8, readiness and usage as bytes, padding
 //
 // The two travel on different connections, so an old message can overtake a newer one.
 type message struct {
@@ -23,6 +23,7 @@ type report struct {
 	flags     uint8
 	accused   uint64 // the start of the receiver whose answers are late; 0: they are not
 	readiness string // see [Detector.SetReadiness]
+	usage     string // see [Options].Usage
 }
 
 const (
@@ -39,7 +40,7 @@ const padding = 10 << 10
 func (m *message) encode(padded bool) []byte {
 	b := binary.AppendUvarint(binary.LittleEndian.AppendUint64(nil, m.start), m.sequence)
 	b = binary.LittleEndian.AppendUint64(append(b, byte(m.state), m.flags), m.accused)
-	if b = codec.AppendBytes(b, m.readiness); padded {
+	if b = codec.AppendBytes(codec.AppendBytes(b, m.readiness), m.usage); padded {
 		b = append(b, make([]byte, padding)...)
 	}
 	return b
@@ -49,7 +50,7 @@ func decodeMessage(b []byte) (m message, ok bool) {
 	r := codec.Read(b)
 	m = message{start: r.Uint64(), sequence: r.Uint(), report: report{state: State(r.Byte()), flags: r.Byte(), accused: r.Uint64()}}
 	if len(r.Rest) > 0 { // before peer.VersionHealth there is at most the padding, which reads as empty
-		m.readiness = string(r.Bytes())
+		m.readiness, m.usage = string(r.Bytes()), string(r.Bytes())
 	}
 	if r.Bad || m.state > Resigned {
 		return message{}, false

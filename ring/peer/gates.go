@@ -6,7 +6,7 @@ package peer
 
 // What version 8 introduced.
 const (
-	VersionHealth     Version = 8 // readiness in KindHealth instead of KindHeartbeat, and idle connections that take turns at pings
+	VersionHealth     Version = 8 // usage and readiness in KindHealth, the latter instead of KindHeartbeat, and idle connections that take turns at pings
 	VersionShards     Version = 8 // replica ports in the slot table, and the broadcast of a node that stops
 	VersionDelegation Version = 8 // KindDelegate
 	VersionLeafLog    Version = 8 // KindLeafHistory and KindHolds

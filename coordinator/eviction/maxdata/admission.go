@@ -13,6 +13,9 @@ import (
 // it is spent they wait for the next poll. A poll may miss the writes in flight, so the next credit
 // is smaller by their bytes. So the overshoot grows neither with the rate of writes nor with the
 // number of writers.
+//
+// No node polls while it has credit. Each node announces its usage when that is news, which takes back the credit that
+// others have not used.
 
 const (
 	// throttlePercent of max-data is how far eviction may fall behind before writers wait for it.
@@ -20,6 +23,8 @@ const (
 	// overshootPercent of max-data is granted to a node that is below the bound under noeviction,
 	// however near it is. Otherwise each command near the bound would need a poll of its own.
 	overshootPercent = 1
+	// newsDivisor: a node announces its bytes when they have changed by that fraction (1/n) of their distance from the bound.
+	newsDivisor = 8
 	// maxDelay is how long a command waits while no credit is granted, and maxTotalDelay how long
 	// while other commands get it first. Then it runs, unless an owner is full. The latter is less
 	// than the 3 seconds after which common clients give up.
@@ -57,6 +62,17 @@ func (s *Settings) seemsFull(u Usage) bool {
 // IsFarOver reports whether eviction at a node with this usage is so far behind that writers wait.
 func (s *Settings) IsFarOver(u Usage) bool {
 	return s.Evicts() && !u.Counting && !u.CatchingUp && u.Bytes-s.MaxData >= s.share(throttlePercent)
+}
+
+// IsNews reports whether the members have to hear of a node's usage, if they know an earlier one.
+func (s *Settings) IsNews(known, u Usage) bool {
+	change := max(u.Bytes-known.Bytes, known.Bytes-u.Bytes)
+	distance := max(s.MaxData-u.Bytes, u.Bytes-s.MaxData, s.share(overshootPercent))
+	if change > distance/newsDivisor || s.seemsFull(known) != s.seemsFull(u) || s.IsFarOver(known) != s.IsFarOver(u) {
+		return true
+	}
+	known.Bytes = u.Bytes
+	return known != u
 }
 
 // share returns a percentage of max-data, at least 1.
@@ -137,10 +153,10 @@ func (m *Monitor) spendCredit(s *State, bytes int) bool {
 }
 
 // Admit waits until a command may grow the data of some slots, or of any if there are none. It
-// returns false if an owner of one of them is full: by a poll that began after the call, so that
-// the client's earlier deletes count. The caller must hold no lock that eviction needs.
+// returns false if an owner of one of them is full: by its answer to a question after the call,
+// so that the client's earlier deletes count. The caller must hold no lock that eviction needs.
 func (m *Monitor) Admit(ctx context.Context, slots []uint16, bytes int) bool {
-	began, polled := time.Now(), m.polls.Load()
+	began, asked := time.Now(), uint64(math.MaxUint64)
 	defer func() { m.delayed.Add(int64(time.Since(began))) }()
 	extra := min(time.Duration(bytes/bytesPerExtraSecond)*time.Second, maxExtraDelay)
 	timeout := time.NewTimer(maxDelay + extra)
@@ -153,12 +169,19 @@ func (m *Monitor) Admit(ctx context.Context, slots []uint16, bytes int) bool {
 		switch {
 		case s.MaxData == 0, !full && !paused && m.spendCredit(s, bytes):
 			return true
-		case full && s.poll > polled && !time.Now().Before(s.admission.settledAt):
+		case full && s.poll >= asked && !time.Now().Before(s.admission.settledAt):
 			return false
 		case !full && s.admission.granted > 0: // eviction makes progress
 			timeout.Reset(extra + min(maxDelay, maxTotalDelay-time.Since(began)))
 		}
-		m.wantPoll()
+		switch {
+		case full:
+			asked = min(asked, m.wantUsageOf(m.ownersOf(s, slots)))
+		case paused: // the node announces when its compactions have caught up
+			m.WantRefresh()
+		default:
+			m.wantPoll()
+		}
 		select {
 		case <-s.changed:
 		case <-timeout.C:
@@ -167,6 +190,17 @@ func (m *Monitor) Admit(ctx context.Context, slots []uint16, bytes int) bool {
 			return !m.HasFullOwner(slots)
 		}
 	}
+}
+
+// ownersOf returns the owners of some slots, or the full nodes if there are no slots.
+func (m *Monitor) ownersOf(s *State, slots []uint16) (owners []string) {
+	if len(slots) == 0 {
+		return s.admission.full
+	}
+	for _, slot := range slots {
+		owners = append(owners, m.Replica.Owners(slot)...)
+	}
+	return owners
 }
 
 // HasFullOwner reports whether, by the latest poll, an owner of one of the slots is full; of any

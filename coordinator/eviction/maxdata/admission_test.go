@@ -2,6 +2,7 @@ package maxdata
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -17,8 +18,9 @@ type rig struct {
 	*Monitor
 	storeTime time.Duration // of a write
 
-	mu   sync.Mutex
-	a, b Usage
+	mu    sync.Mutex
+	a, b  Usage
+	asked []string // by refreshes
 }
 
 // runRig runs a test with a rig that polls when it is asked to, a millisecond at a time.
@@ -38,7 +40,11 @@ func runRig(t *testing.T, policy Policy, test func(*testing.T, *rig)) {
 				select {
 				case <-g.PollWanted():
 					time.Sleep(time.Millisecond)
-					g.Poll(g.usage)
+					if g.NeedsPoll() {
+						g.Poll(g.usage)
+					} else {
+						g.Refresh(g.refresh)
+					}
 				case <-ctx.Done():
 					return
 				}
@@ -54,6 +60,11 @@ func (g *rig) usage() []Usage {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return []Usage{g.a, g.b}
+}
+
+func (g *rig) refresh(ask []string) []Usage {
+	g.change(func() { g.asked = append(g.asked, ask...) })
+	return g.usage()
 }
 
 func (g *rig) change(do func()) {
@@ -89,6 +100,51 @@ func TestNoEvictionRefusesAtTheBound(t *testing.T) {
 			t.Error("a write right after a delete is refused")
 		}
 	})
+}
+
+func TestRefusalAsksOnlyTheOwners(t *testing.T) {
+	runRig(t, NoEviction, func(t *testing.T, g *rig) {
+		g.change(func() { g.a.Bytes, g.b.Bytes = 2*maxData, 2*maxData })
+		time.Sleep(time.Second)
+		if g.write(t, 1) || !slices.Equal(g.asked, []string{"b"}) {
+			t.Errorf("the write was admitted, or has asked %v", g.asked)
+		}
+	})
+}
+
+func TestRefreshOnlyShrinksTheCredit(t *testing.T) {
+	runRig(t, NoEviction, func(t *testing.T, g *rig) {
+		creditAt := func(bytes int64) int64 {
+			g.change(func() { g.b.Bytes = bytes })
+			g.WantRefresh()
+			time.Sleep(time.Second)
+			return g.Credit()
+		}
+		creditAt(0)
+		if g.Spend(1000); creditAt(0) != maxData/2-1000 {
+			t.Errorf("a usage that lacks the last write leaves a credit of %d", g.Credit())
+		}
+		if creditAt(maxData*9/10) != maxData/20 {
+			t.Errorf("the writes of others leave a credit of %d", g.Credit())
+		}
+	})
+}
+
+// A node that fills up announces its usage a few dozen times, and the others always know whether it is full.
+func TestNewsOfAFillingNode(t *testing.T) {
+	t.Parallel()
+	s, known, news := &Settings{MaxData: maxData, Policy: NoEviction}, Usage{}, 0
+	for u := known; u.Bytes < maxData+1000; u.Bytes += 100 {
+		if s.IsNews(known, u) {
+			known, news = u, news+1
+		}
+		if s.IsFull(known) != s.IsFull(u) || u.Bytes-known.Bytes > max(maxData-u.Bytes, maxData/100)/4 {
+			t.Fatalf("at %d bytes, the others know of %d", u.Bytes, known.Bytes)
+		}
+	}
+	if news > 60 || !s.IsNews(Usage{}, Usage{Compacting: true}) {
+		t.Errorf("%d announcements, or none of a flag", news)
+	}
 }
 
 // A delete is acknowledged before all owners have applied it.

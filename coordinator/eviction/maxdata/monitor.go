@@ -1,6 +1,8 @@
 package maxdata
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,7 +30,7 @@ type Usage struct {
 // its credit.
 type State struct {
 	*Settings
-	// Nodes has this node, first, and the members that have answered the latest poll. It is empty
+	// Nodes has this node, first, and the members that are up and have reported. It is empty
 	// without max-data, and after a change of the settings until the next poll.
 	Nodes []Usage
 
@@ -54,19 +56,21 @@ type Monitor struct {
 	// Replica is set before max-data is.
 	Replica Replica
 
-	polls      atomic.Uint64 // that have begun
-	pollWanted chan struct{} // holds a token while a writer needs newer usage
-	delayed    atomic.Int64  // see Delayed
+	polls        atomic.Uint64 // that have begun, with the refreshes
+	pollWanted   chan struct{} // holds a token while newer usage is needed, or has arrived
+	creditWanted atomic.Bool
+	delayed      atomic.Int64 // see Delayed
 	// begun and ended sum the bytes of BeginWrite and EndWrite.
 	begun, ended atomic.Int64
 
-	mu    sync.Mutex // orders the changes of state
-	state atomic.Pointer[State]
+	mu      sync.Mutex // orders the changes of state
+	state   atomic.Pointer[State]
+	doubted map[string]bool // the nodes that the next poll or refresh has to ask
 }
 
 // NewMonitor returns a monitor with the default settings.
 func NewMonitor() *Monitor {
-	m := &Monitor{pollWanted: make(chan struct{}, 1)}
+	m := &Monitor{pollWanted: make(chan struct{}, 1), doubted: map[string]bool{}}
 	m.state.Store(&State{Settings: Defaults(), changed: make(chan struct{})})
 	return m
 }
@@ -89,25 +93,60 @@ func (m *Monitor) SetSettings(settings *Settings) {
 	m.wantPoll()
 }
 
-// PollWanted returns a channel that gets a token when the next Poll should begin at once.
+// PollWanted returns a channel that gets a token when the next Poll or Refresh should begin at once.
 func (m *Monitor) PollWanted() <-chan struct{} { return m.pollWanted }
 
-func (m *Monitor) wantPoll() { wakeup.Signal(m.pollWanted) }
+// NeedsPoll reports whether writers need new credit. Otherwise a Refresh is enough.
+func (m *Monitor) NeedsPoll() bool { return m.creditWanted.Load() }
 
-// Poll publishes the usage that gather returns as [State.Nodes]. It must not be called
-// concurrently with itself.
+// WantRefresh asks for a Refresh. It never blocks.
+func (m *Monitor) WantRefresh() { wakeup.Signal(m.pollWanted) }
+
+func (m *Monitor) wantPoll() {
+	m.creditWanted.Store(true)
+	m.WantRefresh()
+}
+
+// wantUsageOf has some nodes asked for their usage, and returns the number of the poll or refresh that will do so.
+func (m *Monitor) wantUsageOf(nodes []string) uint64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, node := range nodes {
+		m.doubted[node] = true
+	}
+	m.WantRefresh()
+	return m.polls.Load() + 1
+}
+
+// Poll publishes the usage that gather has asked all members for as [State.Nodes], and grants new credit. Only one
+// Poll or Refresh may run at a time.
 func (m *Monitor) Poll(gather func() []Usage) {
-	poll, settings, stored := m.polls.Add(1), m.Settings(), m.Replica.StoredBytes()
+	m.creditWanted.Store(false)
+	m.update(func([]string) []Usage { return gather() }, true)
+}
+
+// Refresh is Poll for a gather that asks only the given nodes, and takes the last word of the others. That may lack
+// this node's recent writes, so the credit can only shrink.
+func (m *Monitor) Refresh(gather func(ask []string) []Usage) { m.update(gather, false) }
+
+func (m *Monitor) update(gather func(ask []string) []Usage, renews bool) {
+	m.mu.Lock()
+	poll, settings, ask := m.polls.Add(1), m.Settings(), slices.Collect(maps.Keys(m.doubted))
+	clear(m.doubted)
+	m.mu.Unlock()
 	if settings.MaxData == 0 {
 		return
 	}
-	ended := m.ended.Load()
-	nodes := gather()
+	stored, ended := m.Replica.StoredBytes(), m.ended.Load()
+	nodes := gather(ask)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if last := m.State(); last.Settings == settings {
 		next := &State{Settings: settings, Nodes: nodes, poll: poll, setAt: last.setAt}
 		next.grantCredit(last, stored, m.begun.Load()-ended, time.Now())
+		if credit := &next.admission.credit; !renews {
+			credit.Store(min(credit.Load(), last.admission.credit.Load()))
+		}
 		m.publish(next)
 	}
 }

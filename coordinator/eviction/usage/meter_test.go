@@ -44,11 +44,15 @@ func TestUsageSurvivesItsEncoding(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		u := rapid.Make[maxdata.Usage]().Draw(t, "usage")
-		body := encodeUsage(u)
-		if got, ok := decodeUsage(u.Node, body); ok != (u.Bytes >= 0) || got != u {
+		sent := report{u, 7, 9}
+		body := sent.encode()
+		if got, ok := decodeReport(u.Node, body); ok != (u.Bytes >= 0) || got != sent {
 			t.Fatalf("decoded %+v, %v", got, ok)
 		}
-		if _, ok := decodeUsage(u.Node, body[:len(body)-1]); ok {
+		if got, ok := decodeReport(u.Node, body[:len(body)-2]); ok != (u.Bytes >= 0) || got != (report{Usage: u}) {
+			t.Fatalf("from the previous release, %+v became %+v", u, got)
+		}
+		if _, ok := decodeReport(u.Node, body[:len(body)-1]); ok {
 			t.Fatal("a truncated usage is accepted")
 		}
 	})
