@@ -22,7 +22,7 @@ const (
 )
 
 const (
-	// surveyAge is about how old the backlogs in a new survey can be.
+	// surveyAge is about how old the backlogs in a new answer can be.
 	surveyAge = surveyEvery + surveyTimeout
 	// lagError is by how much an exchange may overstate its lag. A later write must not seem to be part of a gap.
 	lagError = 500 * time.Millisecond
@@ -117,7 +117,7 @@ func (s *Sites) closeGaps(r *ring.Ring, survey *survey) {
 	}
 	for _, site := range r.OtherSites() {
 		if b := survey.backlog(r, site); !b.Resyncing && !survey.backlog(site, r).Resyncing {
-			s.gaps.closeUntil(site.Site(), time.Now().Add(-surveyAge-b.UnsyncedFor))
+			s.gaps.closeUntil(site.Site(), time.Now().Add(-survey.maxAge()-b.UnsyncedFor))
 		}
 	}
 }

@@ -22,6 +22,8 @@ const (
 	// surveyEvery is the pause between two surveys, and surveyTimeout how long a member may take to answer.
 	surveyEvery   = time.Second
 	surveyTimeout = time.Second
+	// maxRenewals is how many answers a survey renews. In a larger cluster, the members take turns.
+	maxRenewals = 8
 )
 
 // Backlog is what a site may lack of one node's writes, or of those of several. Nodes send it to each
@@ -48,11 +50,43 @@ func (b *Backlog) add(o Backlog) {
 	b.Resyncing, b.Reached, b.Refusing = b.Resyncing || o.Resyncing, b.Reached || o.Reached, b.Refusing || o.Refusing
 }
 
-// survey is what all members have answered at one time. It is immutable.
+// survey is what the members that are up have last answered. It is immutable.
 type survey struct {
 	backlogs  map[string]map[string]Backlog // by member and site; only of those that have answered
 	roundTrip map[string]time.Duration      // by member
-	sent      map[string]uint64             // by site: bytes from this node's peer connections, since its start
+	age       map[string]time.Duration      // by member: by how much its answer is older than the survey
+	began     time.Time
+	sent      map[string]uint64 // by site: bytes from this node's peer connections, since its start
+}
+
+func newSurvey(began time.Time) *survey {
+	return &survey{began: began, backlogs: map[string]map[string]Backlog{}, roundTrip: map[string]time.Duration{}, age: map[string]time.Duration{}}
+}
+
+// keepAnswers takes over some members' answers from the last survey, but for the oldest. It returns whom to ask.
+func (s *survey) keepAnswers(last *survey, members []string) (ask []string) {
+	slices.SortStableFunc(members, func(a, b string) int { return cmp.Compare(last.age[b], last.age[a]) })
+	renewals := 0
+	for _, name := range members {
+		switch {
+		case last.backlogs[name] == nil:
+			ask = append(ask, name)
+		case renewals < maxRenewals:
+			ask, renewals = append(ask, name), renewals+1
+		default:
+			s.backlogs[name], s.roundTrip[name] = last.backlogs[name], last.roundTrip[name]
+			s.age[name] = last.age[name] + s.began.Sub(last.began)
+		}
+	}
+	return ask
+}
+
+// maxAge returns about how old the backlogs in a new survey can be.
+func (s *survey) maxAge() (oldest time.Duration) {
+	for _, age := range s.age {
+		oldest = max(oldest, age)
+	}
+	return surveyAge + oldest
 }
 
 // answered returns the members of a site that have answered.
@@ -110,15 +144,14 @@ func newMonitor(m *mesh.Mesh, own func() map[string]Backlog) *monitor {
 
 func (m *monitor) latest() *survey { return m.last.Load() }
 
-// runSurvey asks all members that are up for their backlogs.
+// runSurvey asks for the backlogs of the members that have none in the last survey, and of those with the oldest.
 func (m *monitor) runSurvey(r *ring.Ring) *survey {
-	s := &survey{backlogs: map[string]map[string]Backlog{m.mesh.Self: m.own()}, roundTrip: map[string]time.Duration{}, sent: m.countSent(r)}
+	s := newSurvey(time.Now())
+	s.backlogs[m.mesh.Self], s.sent = m.own(), m.countSent(r)
+	up := slices.DeleteFunc(m.mesh.AllOthers(r), func(name string) bool { return !m.mesh.Peers.Up(name) })
 	var mu sync.Mutex
 	var asks sync.WaitGroup
-	for _, name := range m.mesh.AllOthers(r) {
-		if !m.mesh.Peers.Up(name) {
-			continue
-		}
+	for _, name := range s.keepAnswers(m.latest(), up) {
 		asks.Go(func() {
 			began, backlogs := time.Now(), map[string]Backlog{}
 			if body, err := m.mesh.Asker(name, peer.Foreground, surveyTimeout)(peer.KindSites, nil); err == nil && json.Unmarshal(body, &backlogs) == nil {

@@ -14,9 +14,11 @@ import (
 )
 
 const (
-	// exchangeEvery is how often reports are exchanged while no backup is due or in progress.
+	// exchangeEvery is how often a member without news exchanges reports, with at most maxPartners members in turn.
 	exchangeEvery = 10 * time.Second
-	// reportLifetime is how long the report of a member counts that is up, but does not answer.
+	maxPartners   = 8
+	// reportLifetime is how long the report of a member counts that is up, but does not answer. Unless it has a
+	// backup in progress, it gets that long for each maxPartners members.
 	reportLifetime = 3 * exchangeEvery
 	// delegateTimeout bounds the wait for the member that is asked to begin a backup.
 	delegateTimeout = 4 * mesh.AskTimeout
@@ -49,8 +51,30 @@ func (s *Scheduler) Serve(req *peer.Request) {
 }
 
 // exchangeReports sends this member's report to the members that are up, and takes theirs.
-func (s *Scheduler) exchangeReports(ctx context.Context) {
-	for name, reply := range s.opts.Mesh.Ask(ctx, s.reachable(), peer.KindBackups, s.encodeReport(false), mesh.AskTimeout) {
+func (s *Scheduler) exchangeReports(ctx context.Context) { s.exchangeWith(ctx, s.reachable()) }
+
+// partners returns with whom a member without news exchanges reports: with the members that have not reported or have
+// a backup in progress, and with so many whose reports are the oldest.
+func (s *Scheduler) partners(oldest int) (names []string) {
+	reachable := s.reachable()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	slices.SortFunc(reachable, func(a, b string) int { return s.mu.reports[a].received.Compare(s.mu.reports[b].received) })
+	for _, name := range reachable {
+		if r := s.mu.reports[name]; r.received.IsZero() || !r.Member.Running.IsZero() {
+			names = append(names, name)
+		} else if oldest > 0 {
+			names, oldest = append(names, name), oldest-1
+		}
+	}
+	return names
+}
+
+func (s *Scheduler) exchangeWith(ctx context.Context, members []string) {
+	if len(members) == 0 {
+		return
+	}
+	for name, reply := range s.opts.Mesh.Ask(ctx, members, peer.KindBackups, s.encodeReport(false), mesh.AskTimeout) {
 		s.receiveReport(name, reply)
 	}
 }
@@ -100,7 +124,11 @@ func (s *Scheduler) forgetAbsent() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, r := range s.mu.reports {
-		if slices.Contains(reachable, name) && time.Since(r.received) < reportLifetime {
+		lifetime := reportLifetime
+		if r.Member.Running.IsZero() {
+			lifetime *= time.Duration((len(reachable) + maxPartners - 1) / maxPartners)
+		}
+		if slices.Contains(reachable, name) && time.Since(r.received) < lifetime {
 			continue
 		}
 		delete(s.mu.reports, name)

@@ -148,10 +148,11 @@ func (s *Scheduler) Run(ctx context.Context) error {
 }
 
 // followSchedule keeps in touch with the other members, and begins a backup when it is this
-// member's turn. The members' reports are fresh whenever a backup is due.
+// member's turn. The members' reports are fresh whenever a backup may have to begin.
 func (s *Scheduler) followSchedule(ctx context.Context) {
 	started := time.Now()
 	var exchanged time.Time
+	var told policy.Member // to all members
 	for {
 		changed := false
 		select {
@@ -172,11 +173,17 @@ func (s *Scheduler) followSchedule(ctx context.Context) {
 			continue // a member that has never had anything to report sends nothing
 		}
 		_, running := c.Runner()
-		due := s.self().IsDue(now)
-		outdated := time.Since(exchanged) >= exchangeEvery || !s.haveReported(s.reachable())
-		if changed || due || running || outdated {
+		self := s.self()
+		due := self.IsDue(now) && !running
+		switch {
+		case changed || due || self != told:
 			s.exchangeReports(ctx)
+			exchanged, told = time.Now(), self
+		case time.Since(exchanged) >= exchangeEvery:
+			s.exchangeWith(ctx, s.partners(maxPartners))
 			exchanged = time.Now()
+		default:
+			s.exchangeWith(ctx, s.partners(0))
 		}
 		informed := s.haveReported(s.others()) || time.Since(started) >= startGrace
 		if due && informed && s.view().ShouldBegin(s.opts.Mesh.Self, now) {
