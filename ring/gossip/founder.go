@@ -24,7 +24,7 @@ const (
 	voteTimeout          = streamTimeout + time.Second // for one reply, including the connection
 	votePause            = 200 * time.Millisecond      // the pause before a retry, if two nodes propose at once
 	authorGrace          = 3 * time.Second             // for the author of the chosen event, to found the cluster
-	maxVotes             = 64                          // messages that wait to be read; more are dropped
+	maxVotes             = 128                         // messages that wait to be read; more are dropped
 	maxConcurrentReplies = 32                          // questions that are answered at once
 )
 

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // waitsFor returns nil if the node tells its clients that these first nodes are missing.
@@ -138,5 +140,31 @@ func TestScaleDownByWayOfALeavingNode(t *testing.T) {
 	}
 	if out := scaleDown("db"); out.code != 0 || !strings.Contains(out.stdout, "done") {
 		t.Errorf("got %v", out)
+	}
+}
+
+// Many nodes that start at once form one cluster, although they overload the machine.
+func TestManyNodesStartTogether(t *testing.T) {
+	testenv.Long(t)
+	const nodes = 24
+	for _, first := range []int{nodes, 3} {
+		t.Run(fmt.Sprint(first, " first nodes"), func(t *testing.T) {
+			var names []string
+			for i := range first {
+				names = append(names, fmt.Sprint("n", i+1))
+			}
+			c := newCluster(t, nodes, "--first-nodes", strings.Join(names, ","))
+			for _, s := range c.nodes {
+				s.start()
+			}
+			c.waitReady()
+			(&labCluster{cluster: c}).settle()
+			for _, s := range c.nodes {
+				s.do("SADD", "members", s.name)
+			}
+			if got := c.n(1).do("SCARD", "members"); got != int64(nodes) {
+				t.Errorf("n1 has the writes of %v nodes", got)
+			}
+		})
 	}
 }

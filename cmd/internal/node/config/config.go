@@ -153,7 +153,7 @@ type Config struct {
 const (
 	maxNameLen    = 64
 	maxAddrs      = 16
-	maxFirstNodes = 64
+	maxFirstNodes = 100
 	maxClockMax   = 1 << 16
 	// minSuspendAfter is well above the restart of a node.
 	minSuspendAfter = 10 * time.Second
