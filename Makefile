@@ -13,6 +13,7 @@ PROGRAMS ?= 100000
 FIGURES ?= 1m
 VERSIONTIME ?= 10m
 DURATION ?= 30m
+SIZES ?= 6x1,6x10,24x1,24x10,100x1,100x10
 SIM := ./cmd/internal/sim
 BLACKBOX := ./cmd/internal/blackbox
 BENCH := cmd/internal/bench
@@ -212,7 +213,10 @@ bench: headline ## All figures of docs/reference/performance.md, and the slow op
 	bin/bench -unsynced -join 10000
 	bin/bench -endurance $(DURATION) -charts docs/images
 
-scale: ## Rings and gossip of a cluster of MEMBERS (1000), as in docs/design/ring.md: takes 20 GB, and half an hour
+scale: ## Count the work of simulated clusters of SIZES (members x data), and print the table of docs/design/growth.md
+	go test -vet=off -count=1 -v -timeout 3h -run '^TestGrowth$$' $(SIM) -sim.sizes $(SIZES)
+
+scale-ring: ## Rings and gossip of a cluster of MEMBERS (1000), as in docs/design/ring.md: takes 20 GB, and half an hour
 	go test -vet=off -count=1 -v -timeout 3h -run '^TestScaleOfARing$$' ./ring/gossip -gossip.members $(or $(MEMBERS),1000) -gossip.partitions 16384
 	GOMEMLIMIT=19GiB GOGC=50 go test -vet=off -count=1 -v -timeout 3h -run '^TestScale$$' ./ring/gossip -gossip.members $(or $(MEMBERS),1000) -gossip.partitions 1024
 

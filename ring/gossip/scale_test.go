@@ -13,7 +13,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
-// `make scale` measures with these; docs/design/ring.md has the figures.
+// `make scale-ring` measures with these; docs/design/ring.md has the figures.
 var (
 	scaleMembers    = flag.Int("gossip.members", 40, "how many members TestScale has")
 	scalePartitions = flag.Int("gossip.partitions", 256, "and into how many partitions their ring is divided")

@@ -72,6 +72,8 @@ type Options struct {
 	// WAN is the one-way delay between two sites, and SuspendAfter, unless it is 0, --site-suspend-after. A node's
 	// name says in which site it is: see siteOf.
 	WAN, SuspendAfter time.Duration
+	// WrapPeerConn, unless it is nil, wraps each connection that a node dials.
+	WrapPeerConn func(net.Conn) net.Conn
 }
 
 // Cluster is a set of simulated nodes, each with its own host and disk. Except for Names and
@@ -211,6 +213,15 @@ func (c *Cluster) run(n *Node) error {
 	}
 	if c.opts.DiskSize != nil {
 		deps.Reclaim = reclaimAfter
+	}
+	if c.opts.WrapPeerConn != nil {
+		deps.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			conn, err := host.Dial(ctx, addr)
+			if err != nil {
+				return nil, err
+			}
+			return c.opts.WrapPeerConn(conn), nil
+		}
 	}
 	made, err := node.New(context.Background(), cfg, deps, log)
 	if err != nil {

@@ -47,19 +47,21 @@ func inSiteWith(t *testing.T, nodes int, o Options, test func(*siteRun)) {
 		s := &siteRun{t: t, clients: map[string]*Client{}}
 		s.Cluster = NewCluster(o)
 		s.clientHost = s.Net.Host("clients", "127.0.1.1")
-		defer func() {
-			for _, c := range s.clients {
-				c.Close()
-			}
-			if t.Failed() {
-				t.Log(s.Log.Tail(60))
-			}
-			succeed(t, s.Close())
-		}()
+		defer s.close()
 		s.startSite("eu", nodes)
 		succeed(t, s.AwaitReady())
 		test(s)
 	})
+}
+
+func (s *siteRun) close() {
+	for _, c := range s.clients {
+		c.Close()
+	}
+	if s.t.Failed() {
+		s.t.Log(s.Log.Tail(60))
+	}
+	succeed(s.t, s.Close())
 }
 
 // inTwoSites runs a test on a cluster with three nodes in each of the sites eu and us.

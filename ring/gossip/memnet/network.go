@@ -32,7 +32,8 @@ type Network struct {
 		links   map[linkName]*link
 		frozen  map[string]bool // by host name
 		conns   map[*Conn]struct{}
-		sent    int64         // bytes
+		sent    int64 // bytes
+		packets int64
 		port    int           // the last ephemeral port given out
 		changed chan struct{} // closed and renewed with every change of links and hosts
 	}
@@ -228,6 +229,13 @@ func (n *Network) Sent() int64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.mu.sent
+}
+
+// Packets returns how many packets were sent so far.
+func (n *Network) Packets() int64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.mu.packets
 }
 
 // Host is one machine: an IP, its listeners, and the node that runs on it. A

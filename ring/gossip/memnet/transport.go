@@ -76,6 +76,7 @@ func (t *Transport) WriteTo(b []byte, addr string) (time.Time, error) {
 		return now, errNoHost
 	}
 	n.mu.sent += int64(len(b))
+	n.mu.packets++
 	l := n.linkLocked(t.host.name, to.name)
 	copies := 1
 	switch draw := l.rng.Float64(); {

@@ -30,8 +30,8 @@ const (
 // discards unsynced data. Faults may be injected while a node runs on it. No operation waits
 // with the mutex held.
 type Disk struct {
-	name   string
-	logged atomic.Int64
+	name             string
+	logged, logSyncs atomic.Int64
 
 	mu struct {
 		sync.Mutex
@@ -101,6 +101,9 @@ func (d *Disk) Backup() error {
 
 // Logged returns how many bytes have ever been written to the disk's write-ahead logs.
 func (d *Disk) Logged() int64 { return d.logged.Load() }
+
+// LogSyncs returns how often those logs have been synced.
+func (d *Disk) LogSyncs() int64 { return d.logSyncs.Load() }
 
 // Image returns a file system with what a crash would leave of this disk now.
 func (d *Disk) Image() *vfs.MemFS {
@@ -368,6 +371,9 @@ func (f *diskFile) SyncTo(length int64) (full bool, err error) {
 }
 
 func (f *diskFile) sync(op func() error) error {
+	if f.log {
+		f.fs.disk.logSyncs.Add(1)
+	}
 	if f.log && f.fs.early() {
 		if d := f.fs.disk.syncDelay(f.fs.mem); d > 0 {
 			time.Sleep(d)
