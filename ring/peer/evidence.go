@@ -57,3 +57,11 @@ func (p *Peers) ContactEpoch() int64 {
 	}
 	return p.contact.since.Load()
 }
+
+// InContactFor returns for how long the [Peers.ContactEpoch] has lasted; 0 while this node hears from nobody.
+func (p *Peers) InContactFor() time.Duration {
+	if p.now()-p.contact.last.Load() >= int64(SuspectAfter) {
+		return 0
+	}
+	return time.Duration(p.now() - p.contact.since.Load())
+}

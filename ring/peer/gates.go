@@ -10,6 +10,9 @@ const (
 	VersionShards     Version = 8 // replica ports in the slot table, and the broadcast of a node that stops
 	VersionDelegation Version = 8 // KindDelegate
 	VersionLeafLog    Version = 8 // KindLeafHistory and KindHolds
+	VersionSummary    Version = 8 // summaries of the history in KindGreet, KindHistory and gossip
+	VersionSnapshot   Version = 8 // snapshots in the history
+	VersionFeedFilter Version = 8 // filters and reminders in KindSubscribe, and subscriptions that last without renewal
 	VersionScanPrefix Version = 8 // the prefix of a KindScan
 	VersionOrder      Version = 8 // the fence of a forwarded SET, and the ages of keys in the answers of a slot's leader
 	VersionDirectory  Version = 8 // the subscriptions that a node advertises in KindBroadcast
