@@ -1,6 +1,7 @@
 package antientropy
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"time"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/peer"
 )
@@ -78,8 +80,9 @@ func hasSameHistory(ctx context.Context, peers Peers, v *gossip.View, node strin
 // as live whatever gossip says, because it can still coordinate writes. all reports whether
 // every member has confirmed that it knows the history, and that its writes under older
 // histories have ended.
-func broadcastHistory(ctx context.Context, peers Peers, v *gossip.View, self string, history []byte) (all bool, err error) {
+func broadcastHistory(ctx context.Context, peers Peers, v *gossip.View, self string, history *ring.History) (all bool, err error) {
 	all = true
+	summary := history.Summary().Encode()
 	g, ctx := errgroup.WithContext(ctx)
 	for _, m := range v.Ring.Members() {
 		name := m.Name
@@ -91,7 +94,15 @@ func broadcastHistory(ctx context.Context, peers Peers, v *gossip.View, self str
 			continue
 		}
 		g.Go(func() error {
-			_, err := callNode(ctx, peers, name, peer.KindHistory, history)
+			lacking := history
+			if peer.Version(v.Members[name].Newest) >= peer.VersionSummary {
+				theirs, err := callNode(ctx, peers, name, peer.KindHistory, summary)
+				if err != nil || len(theirs) == 0 {
+					return err
+				}
+				lacking = cmp.Or(history.Beyond(ring.DecodeSummary(theirs)), history) // an empty request confirms nothing
+			}
+			_, err := callNode(ctx, peers, name, peer.KindHistory, lacking.Encoded())
 			return err
 		})
 	}

@@ -219,7 +219,7 @@ func (d *Decommission) announceRemoval(ctx context.Context, v *gossip.View, acto
 	if err != nil {
 		return err
 	}
-	if _, err := broadcastHistory(ctx, d.peers, v, d.Self, h.Encoded()); err != nil {
+	if _, err := broadcastHistory(ctx, d.peers, v, d.Self, h); err != nil {
 		return err
 	}
 	if _, err = d.members.Merge(h.Encoded()); errors.Is(err, gossip.ErrNotRunning) {

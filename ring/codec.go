@@ -28,20 +28,38 @@ import (
 //	set      [s name][by 8B LE][u weight][s zone]
 //	         with Rewind: the kind setRewinding
 //	handover [s name][moves]                         see below
+//	snapshot see snapshotCodec
 //	ranges   [u ranges][u gap, u length-1]…
 //
 // A range's gap counts from the last one's end. What is left of a body after
 // these fields is the event's Extra.
-const historyFormat = 1
+const (
+	historyFormat = 1
+	// compactedFormat is the same with a Snapshot event. A release that would ignore the event refuses it.
+	compactedFormat = 2
+)
+
+func formatOf(events []Event) byte {
+	if latestSnapshot(events) != nil {
+		return compactedFormat
+	}
+	return historyFormat
+}
 
 const eventHeader = 8 + 8 + 1
 
-func appendHistory(dst []byte, events []Event) []byte {
-	return appendEvents(appendHeader(dst, len(events)), events)
+// eventSize returns the size of the first of some encoded events, which are valid.
+func eventSize(events []byte) int {
+	length, n := binary.Uvarint(events[eventHeader:])
+	return eventHeader + n + int(length)
 }
 
-func appendHeader(dst []byte, events int) []byte {
-	return binary.AppendUvarint(append(dst, historyFormat), uint64(events))
+func appendHistory(dst []byte, events []Event) []byte {
+	return appendEvents(appendHeader(dst, events), events)
+}
+
+func appendHeader(dst []byte, events []Event) []byte {
+	return binary.AppendUvarint(append(dst, formatOf(events)), uint64(len(events)))
 }
 
 func appendEvents(dst []byte, events []Event) []byte {
@@ -150,8 +168,8 @@ func DecodeHistory(b []byte) (*History, error) {
 		return nil, fmt.Errorf("%w: longer than %d bytes", ErrBadHistory, MaxHistoryBytes)
 	}
 	d := decoder{codec.Read(b)}
-	if format := d.Byte(); format != historyFormat {
-		return nil, fmt.Errorf("%w: format %d is not known, this program reads %d", ErrBadHistory, format, historyFormat)
+	if format := d.Byte(); format != historyFormat && format != compactedFormat {
+		return nil, fmt.Errorf("%w: format %d is not known, this program reads up to %d", ErrBadHistory, format, compactedFormat)
 	}
 	n := d.uvarint(MaxEvents)
 	if n == 0 || n > len(b)/eventHeader {
@@ -174,6 +192,9 @@ func DecodeHistory(b []byte) (*History, error) {
 	if len(d.Rest) > 0 {
 		return nil, fmt.Errorf("%w: %d bytes too many", ErrBadHistory, len(d.Rest))
 	}
+	if b[0] != formatOf(events) || len(withoutCovered(events)) != n {
+		return nil, fmt.Errorf("%w: its format or its events contradict its snapshot", ErrBadHistory)
+	}
 	return buildHistory(events, nil)
 }
 
@@ -192,14 +213,11 @@ func (d *decoder) uvarint(limit int) int {
 
 func (d *decoder) string(limit int) string { return string(d.Take(d.uvarint(limit))) }
 
-// maxBody bounds an event's body: the longest is a Handover of every slot by itself.
-const maxBody = Slots*(8+3*MaxN+16) + 2*MaxName + maxExtra
-
 func (d *decoder) event() (e Event) {
 	e.ID = EventID(d.Uint64())
 	e.Time = hlc.Timestamp(d.Uint64())
 	e.Kind = Kind(d.Byte())
-	body := decoder{codec.Read(d.Take(d.uvarint(maxBody)))}
+	body := decoder{codec.Read(d.Take(d.uvarint(MaxHistoryBytes)))}
 	switch e.Kind {
 	case Found:
 		e.Config = &Config{

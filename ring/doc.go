@@ -5,7 +5,7 @@
 // union, so membership needs no leader and has no conflicts. Sorted by (time, id), the events
 // are replayed through a pure function ([Replay]) to a [Ring], which maps each slot to its
 // preference list. The same history gives the same ring on every node (invariant: deterministic
-// ring).
+// ring). A snapshot replaces old events (history_compaction.go), and nodes exchange only what differs ([Summary]).
 //
 // replay.go applies the events. placement.go chooses the target owners of each ring partition.
 // arc.go tracks the handover, the joint quorum that leads from the current owners to the target

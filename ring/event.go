@@ -33,11 +33,12 @@ const (
 	// The numbers between are those of the events about sites.
 	Stay         Kind = 18 // the leave of Name is cancelled: see rewind.go
 	setRewinding Kind = 19 // how a Set with Rewind is encoded
+	Snapshot     Kind = 20 // Extra is the state after all events up to Time: see history_compaction.go
 )
 
 // String prints the kind's name.
 func (k Kind) String() string {
-	names := [...]string{Found: "found", Join: "join", Ready: "ready", Leave: "leave", Remove: "remove", Replace: "replace", Set: "set", Handover: "handover", Stay: "stay",
+	names := [...]string{Found: "found", Join: "join", Ready: "ready", Leave: "leave", Remove: "remove", Replace: "replace", Set: "set", Handover: "handover", Stay: "stay", Snapshot: "snapshot",
 		NameSite: "name-site", AddSite: "add-site", RemoveSite: "remove-site", SetHome: "home", Suspend: "suspend", Resume: "resume", Progress: "progress", Complete: "complete"}
 	if int(k) < len(names) && names[k] != "" {
 		return names[k]
@@ -198,7 +199,9 @@ func (e *Event) Validate() error {
 		return fmt.Errorf("%w: the site is longer than %d bytes", ErrBadEvent, MaxName)
 	case len(e.Zone) > MaxZone:
 		return fmt.Errorf("%w: the zone is longer than %d bytes", ErrBadEvent, MaxZone)
-	case len(e.Extra) > maxExtra:
+	case e.Kind == Snapshot && e.ID != snapshotID(e.Extra):
+		return fmt.Errorf("%w: a snapshot with a wrong checksum", ErrBadEvent)
+	case e.Kind != Snapshot && len(e.Extra) > maxExtra:
 		return fmt.Errorf("%w: more than %d extra bytes", ErrBadEvent, maxExtra)
 	case e.Kind.isAboutSites():
 		return e.validateSiteEvent()

@@ -55,6 +55,9 @@ func buildHistory(events []Event, encoded []byte) (*History, error) {
 	if len(events) == 0 {
 		return nil, nil
 	}
+	if kept := withoutCovered(events); len(kept) < len(events) {
+		events, encoded = kept, nil
+	}
 	if len(events) > MaxEvents {
 		return nil, fmt.Errorf("%w: more than %d events", ErrHistoryFull, MaxEvents)
 	}
@@ -70,7 +73,7 @@ func buildHistory(events []Event, encoded []byte) (*History, error) {
 		h.cluster = c.Cluster
 	}
 	if encoded != nil {
-		h.enc = slices.Concat(appendHeader(nil, len(events)), encoded)
+		h.enc = slices.Concat(appendHeader(nil, events), encoded)
 	} else {
 		h.enc = appendHistory(nil, events)
 	}
@@ -81,8 +84,8 @@ func buildHistory(events []Event, encoded []byte) (*History, error) {
 	return h, nil
 }
 
-// Merge returns the union of h and o. If that equals h or o, Merge returns the same
-// pointer. Errors wrap [ErrForeignCluster] or [ErrHistoryFull].
+// Merge returns the union of h and o, without the events that a snapshot covers. If that equals h,
+// Merge returns the same pointer. Errors wrap [ErrForeignCluster] or [ErrHistoryFull].
 func (h *History) Merge(o *History) (*History, error) {
 	switch {
 	case o.Len() == 0 || h == o:
@@ -103,7 +106,11 @@ func (h *History) Merge(o *History) (*History, error) {
 		return o, nil
 	}
 	encoded := appendEvents(slices.Clip(h.encodedEvents()[:size]), events)
-	return buildHistory(slices.Concat(h.events[:same], events), encoded)
+	merged, err := buildHistory(slices.Concat(h.events[:same], events), encoded)
+	if err == nil && merged.digest == h.digest {
+		return h, nil
+	}
+	return merged, err
 }
 
 // commonPrefix returns how many events are the same at the start of both histories, and how
@@ -112,8 +119,7 @@ func (h *History) Merge(o *History) (*History, error) {
 func (h *History) commonPrefix(o *History) (events, size int) {
 	a, b := h.encodedEvents(), o.encodedEvents()
 	for size < len(a) {
-		length, n := binary.Uvarint(a[size+eventHeader:])
-		end := size + eventHeader + n + int(length)
+		end := size + eventSize(a[size:])
 		if end > len(b) || !bytes.Equal(a[size:end], b[size:end]) {
 			break
 		}

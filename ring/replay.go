@@ -10,9 +10,9 @@ import (
 // Replay returns the ring that the history gives for its first site; [Ring.Sites] has the others.
 // Events that make no sense are ignored, so
 // that all nodes ignore the same. It only fails if no ring can be made of h at all, with
-// [ErrNoCluster] or [ErrBadConfig].
+// [ErrNoCluster], [ErrBadConfig] or [ErrBadHistory].
 func Replay(h *History) (*Ring, error) {
-	s, err := applyEvents(nil, h.Events())
+	s, err := h.replayFirst(h.Len())
 	if err != nil {
 		return nil, err
 	}

@@ -39,6 +39,13 @@ func (r *Replayer) Replay(h *History) (*Ring, error) {
 	})
 	r.events, r.ring = events, nil
 	s, from := r.latest()
+	if compacted := h.compacted(); from < compacted {
+		restored, err := h.replayFirst(compacted)
+		if err != nil {
+			return nil, err
+		}
+		s, from = restored, compacted
+	}
 	if early := h.Len() - lateEvents; from < early {
 		if before, err := applyEvents(s, h.events[from:early]); err == nil {
 			r.addCheckpoint(checkpoint{before, early, len(events) - len(appendEvents(nil, h.events[early:]))})

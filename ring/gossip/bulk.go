@@ -6,10 +6,18 @@ import (
 	"net"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/dynaring/dynaring/ring"
 )
 
-// bulkSender sends over TCP what is too big for a gossip packet: large events, and the whole
-// history to members whose history differs.
+// divergence is a member whose history differs.
+type divergence struct {
+	addr string
+	has  ring.Summary // nil: unknown
+}
+
+// bulkSender sends over TCP what is too big for a gossip packet: large events, and the
+// difference to members whose history differs.
 type bulkSender struct {
 	g    *Gossip
 	list *memberlist.Memberlist
@@ -20,9 +28,11 @@ func (c *bulkSender) run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case addr := <-c.g.diverged:
+		case other := <-c.g.diverged:
 			h := c.g.View().History
-			c.send(memberlist.Address{Addr: addr}, encodeState(h.Cluster(), h))
+			if lacking := h.Beyond(other.has); lacking != nil {
+				c.send(memberlist.Address{Addr: other.addr}, encodeState(h.Cluster(), lacking))
+			}
 		case b := <-c.g.bigEvents:
 			var to []memberlist.Address
 			if err := c.g.onLoop(func(loop *stateLoop) error { to = loop.liveAddresses(); return nil }); err != nil {

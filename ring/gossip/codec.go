@@ -20,11 +20,30 @@ import (
 //
 //	[format 3][cluster 8B LE][the history's digest 8B LE][address]
 //
+// Once all members understand it, a summary comes with the digest, so that only the difference is sent:
+//
+//	[format 6][u length][summary][a message of format 3]
+//
 // Formats 2 and 4 are Paxos messages (paxos.go), and format 5 is a beacon (beacon.go).
 const (
-	stateFormat  = 1
-	digestFormat = 3
+	stateFormat   = 1
+	digestFormat  = 3
+	summaryFormat = 6
 )
+
+func encodeSummary(h *ring.History, addr string) []byte {
+	return append(codec.AppendBytes([]byte{summaryFormat}, h.Summary().Encode()), encodeDigest(h, addr)...)
+}
+
+// cutSummary returns the summary that a message begins with, if any, and the rest.
+func cutSummary(b []byte) (ring.Summary, []byte) {
+	d := codec.Read(b)
+	if d.Byte() != summaryFormat {
+		return nil, b
+	}
+	summary := ring.DecodeSummary(d.Bytes())
+	return summary, d.Rest
+}
 
 func encodeDigest(h *ring.History, addr string) []byte {
 	b := binary.LittleEndian.AppendUint64([]byte{digestFormat}, h.Cluster())

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
@@ -31,7 +32,7 @@ type delegate struct {
 	log             *slog.Logger
 
 	votes    chan<- vote
-	diverged chan<- string // addresses of members whose history differs
+	diverged chan<- divergence
 	offers   chan struct{} // capacity 1: a new node was offered a history
 	beacons  beacons
 
@@ -129,8 +130,9 @@ func (d *delegate) NotifyMsg(b []byte) {
 }
 
 // MergeRemoteState implements memberlist.Delegate: a whole history, or its digest. If the
-// digests differ, each of the two nodes sends the other its history.
+// digests differ, each of the two nodes sends the other what that may lack.
 func (d *delegate) MergeRemoteState(b []byte, _ bool) {
+	summary, b := cutSummary(b)
 	cluster, digest, addr, ok := decodeDigest(b)
 	if !ok {
 		d.receive(b)
@@ -140,7 +142,7 @@ func (d *delegate) MergeRemoteState(b []byte, _ bool) {
 		return
 	}
 	select {
-	case d.diverged <- addr:
+	case d.diverged <- divergence{addr, summary}:
 	default: // the next push/pull sees it too
 	}
 }
@@ -174,6 +176,9 @@ func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
 func (d *delegate) LocalState(join bool) []byte {
 	v := d.view()
 	if !join && v.Ring != nil {
+		if v.Speaks(uint8(peer.VersionSummary)) {
+			return encodeSummary(v.History, d.listen)
+		}
 		return encodeDigest(v.History, d.listen)
 	}
 	return encodeState(v.History.Cluster(), v.History)

@@ -195,11 +195,11 @@ func (loop *stateLoop) add(e ring.Event) error {
 
 // merge adds h to the history, and broadcasts the events that are new.
 func (loop *stateLoop) merge(h *ring.History) (changed bool, err error) {
-	missing := loop.history.Missing(h)
 	next, err := loop.history.Merge(h)
 	if err != nil || next == loop.history {
 		return false, err
 	}
+	missing := loop.history.Missing(next)
 	if err := loop.commit(next); err != nil {
 		return false, err
 	}

@@ -135,9 +135,9 @@ var lines = [][]string{
 	{"ring/clustertime/clocksync", "ring/upgrade"},
 	{"ring/mesh"},
 	{"ring/outlier"},
+	{"ring/gossip"},
 	{"ring/peer"},
 	{"ring/peer/socket"},
-	{"ring/gossip"},
 	{"ring/gossip/transport"},
 	{"ring", "ring/clustertime", "ring/fencing", "ring/gossip/memnet", "ring/paxos", "ring/preauth"},
 

@@ -189,7 +189,9 @@ func readDirState(v storage.View) (dirState, error) {
 // replayIfNeeded returns the history's ring if the actor may have left, or the cluster may have sites.
 // Otherwise it returns nil, which saves most starts a replay.
 func replayIfNeeded(h *ring.History, actor uint64) *ring.Ring {
-	if !slices.ContainsFunc(h.Events(), func(e ring.Event) bool { return e.Kind == ring.Remove && e.By == actor || e.Kind == ring.AddSite }) {
+	if !slices.ContainsFunc(h.Events(), func(e ring.Event) bool {
+		return e.Kind == ring.Remove && e.By == actor || e.Kind == ring.AddSite || e.Kind == ring.Snapshot
+	}) {
 		return nil
 	}
 	r, _ := ring.Replay(h) // gossip says what is wrong with a history

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -21,8 +22,8 @@ const (
 
 // PullHistory merges the membership history of a peer that this node has just connected to. Owners
 // may have changed while the two were disconnected, and this node would still ask the old ones.
-func (m *Manager) PullHistory(ask mesh.AskFunc) error {
-	history, err := ask(peer.KindGreet, binary.LittleEndian.AppendUint64(nil, m.opt.Mesh.View().History.Digest()))
+func (m *Manager) PullHistory(version peer.Version, ask mesh.AskFunc) error {
+	history, err := ask(peer.KindGreet, greeting(m.opt.Mesh.View().History, version >= peer.VersionSummary))
 	if err != nil || len(history) == 0 {
 		return err
 	}
@@ -32,25 +33,32 @@ func (m *Manager) PullHistory(ask mesh.AskFunc) error {
 	return err
 }
 
-// ServeGreet answers PullHistory with this node's history, or with nothing if the digests are
-// equal.
+// greeting returns a KindGreet request: the history's summary, or only its digest.
+func greeting(h *ring.History, withSummary bool) []byte {
+	if withSummary {
+		return h.Summary().Encode()
+	}
+	return binary.LittleEndian.AppendUint64(nil, h.Digest())
+}
+
+// ServeGreet answers PullHistory with the events that the sender may lack.
 func (m *Manager) ServeGreet(req *peer.Request) {
 	h := m.opt.Mesh.View().History
 	if len(req.Body) == 8 && binary.LittleEndian.Uint64(req.Body) == h.Digest() {
 		req.Reply(nil)
 		return
 	}
-	req.Reply(h.Encoded())
+	req.Reply(h.Beyond(ring.DecodeSummary(req.Body)).Encoded())
 }
 
 // pullHistories merges the histories of the other members that can be reached.
 func (m *Manager) pullHistories(ctx context.Context) error {
 	v := m.opt.Mesh.View()
 	up := slices.DeleteFunc(m.opt.Mesh.Others(v.Ring), func(name string) bool { return !m.opt.Mesh.Peers.Up(name) })
-	digest := binary.LittleEndian.AppendUint64(nil, v.History.Digest())
+	request := greeting(v.History, v.Speaks(uint8(peer.VersionSummary)))
 	// Members with the same history send nothing. Gossip delivers the histories of members that
 	// do not answer.
-	for _, history := range m.opt.Mesh.Ask(ctx, up, peer.KindGreet, digest, mesh.AskTimeout) {
+	for _, history := range m.opt.Mesh.Ask(ctx, up, peer.KindGreet, request, mesh.AskTimeout) {
 		if _, err := m.opt.Mesh.Gossip.Merge(history); err != nil {
 			return err
 		}
@@ -60,7 +68,8 @@ func (m *Manager) pullHistories(ctx context.Context) error {
 
 // ServeHistory merges a history that another node pushes. It confirms only when no write that
 // this node coordinates still uses an older history. An empty request is answered with the
-// digest of this node's history.
+// digest of this node's history. A summary is confirmed like the history that it stands for, if this
+// node's begins with that one, and is otherwise answered with this node's summary.
 func (m *Manager) ServeHistory(req *peer.Request) {
 	if len(req.Body) == 0 {
 		req.Reply(binary.LittleEndian.AppendUint64(nil, m.opt.Mesh.View().History.Digest()))
@@ -68,7 +77,12 @@ func (m *Manager) ServeHistory(req *peer.Request) {
 	}
 	history := append([]byte(nil), req.Body...)
 	go func() { // persisting must not hold up the connection's reader
-		if _, err := m.opt.Mesh.Gossip.Merge(history); err != nil {
+		if summary := ring.DecodeSummary(history); summary != nil {
+			if own := m.opt.Mesh.View().History; !own.HasPrefix(summary[0]) {
+				req.Reply(own.Summary().Encode())
+				return
+			}
+		} else if _, err := m.opt.Mesh.Gossip.Merge(history); err != nil {
 			req.Fail(codeHistory, err.Error())
 			return
 		}

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -85,6 +86,7 @@ var stepNames = map[ring.Step]string{ring.Closed: "closed", ring.Drained: "drain
 // describeSiteEvent returns the site that an event is about, and its details. began is the event that it
 // continues, if any.
 func describeSiteEvent(e *ring.Event, began ring.Event) (site, detail string) {
+	began.Kind = cmp.Or(began.Kind, ring.Snapshot) // it was compacted
 	switch e.Kind {
 	case ring.AddSite:
 		detail = fmt.Sprintf("nodes=%d", e.MinMembers)

@@ -48,7 +48,7 @@ func (s Status) addTasks(out *Findings) {
 		case DiskLow:
 			out.do("under a fifth of the disk is free at %s: enlarge it, or add a node, before writes are refused", at)
 		case HistoryLong:
-			out.do("the history of members is over three quarters full at %s: at its limit, no node can join, leave or be removed. Move the data to a new cluster before then", at)
+			out.do("the history of members is over three quarters full at %s: at its limit, no node can join, leave or be removed. It is compacted once every member is upgraded and has answered: start or remove the members that are down", at)
 		case NoReplicaPort:
 			out.do("a replica port could not be opened at %s: the log says why. Free the port or set --replica-addr or --cluster-replica-addr, and restart", at)
 		case QuorumOfOne:
