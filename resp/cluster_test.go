@@ -120,7 +120,7 @@ func TestMovedForOutdatedTables(t *testing.T) {
 	n.do(master, words("READWRITE"))
 	want("READWRITE", master, "GET k", moved)
 
-	n.server.ReceiveBroadcast("n2", broadcast.AppendNumber(broadcast.Message(broadcast.Stopping, []byte(n.table.Nodes[1].ID)), 0))
+	n.server.ReceiveBroadcast(sender("n2"), broadcast.AppendNumber(broadcast.Message(broadcast.Stopping, []byte(n.table.Nodes[1].ID)), 0))
 	want("the leader stops", master, "SET k v", "+OK")
 	n.table.Nodes[1].Start++
 	want("the leader has restarted", master, "SET k v", moved)

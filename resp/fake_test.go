@@ -22,6 +22,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/broadcast"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/script/scriptstore"
 	"github.com/dynaring/dynaring/resp/topology"
@@ -450,11 +451,22 @@ func (n *fakeNode) Sweep(_ context.Context, _ route.Quorum, dbs wire.DBs, in []r
 	return nil
 }
 
-func (n *fakeNode) SiteRing() *ring.Ring  { return nil }
-func (n *fakeNode) TellOtherSites([]byte) {}
+func (n *fakeNode) SiteRing() *ring.Ring   { return nil }
+func (n *fakeNode) InOtherSites() []string { return nil }
 
-func (n *fakeNode) Reaches(string) bool     { return true }
-func (n *fakeNode) Connection(string) int64 { return 1 }
+func (n *fakeNode) Reaches(string) bool             { return true }
+func (n *fakeNode) Connection(string) (int64, bool) { return 1, true }
+func (n *fakeNode) IsPrompt(string) bool            { return true }
+func (n *fakeNode) MayBeBypassed() bool             { return false }
+
+func sender(name string) broadcast.Sender {
+	return broadcast.Sender{Name: name, HasHungUp: func() bool { return false }}
+}
+
+func (n *fakeNode) Call(member string, message []byte, done func([]byte)) {
+	answer, _ := n.Send(member, message)()
+	done(answer)
+}
 
 func (n *fakeNode) Others() (names []string) {
 	for _, other := range n.nodes {
@@ -466,9 +478,9 @@ func (n *fakeNode) Others() (names []string) {
 }
 
 // Send calls the member's ReceiveBroadcast at once.
-func (n *fakeNode) Send(member string, message []byte, _ func()) func() ([]byte, bool) {
+func (n *fakeNode) Send(member string, message []byte) func() ([]byte, bool) {
 	to := n.nodes[slices.IndexFunc(n.nodes, func(other *fakeNode) bool { return other.name == member })]
-	answer := to.server.ReceiveBroadcast(n.name, bytes.Clone(message))
+	answer := to.server.ReceiveBroadcast(sender(n.name), bytes.Clone(message))
 	return func() ([]byte, bool) { return answer, false }
 }
 

@@ -369,12 +369,12 @@ func TestSubscribersEnd(t *testing.T) {
 
 func TestReceiveBroadcast(t *testing.T) {
 	s := newFake(t, 1, Options{}).nodes[0].server
-	for _, m := range []string{"", "p", "p\x01", "p\x01a", "p\x01a\x02b", "p\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", "z\x01a", "s\x01a\x01b\x01c"} {
-		if got := s.ReceiveBroadcast("n2", []byte(m)); got != nil {
+	for _, m := range []string{"", "p", "p\x01", "p\x01a\x02b", "p\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", "z\x01a", "s\x01a\x01b\x01c"} {
+		if got := s.ReceiveBroadcast(sender("n2"), []byte(m)); got != nil {
 			t.Errorf("%q is answered with %q", m, got)
 		}
 	}
-	if parts, ok := broadcast.SplitParts(s.ReceiveBroadcast("n2", broadcast.AppendParts([]byte{broadcast.Subscribers}, []byte("a"), nil))); !ok || len(parts) != 2 || broadcast.Number(parts[0]) != 0 {
+	if parts, ok := broadcast.SplitParts(s.ReceiveBroadcast(sender("n2"), broadcast.AppendParts([]byte{broadcast.Subscribers}, []byte("a"), nil))); !ok || len(parts) != 2 || broadcast.Number(parts[0]) != 0 {
 		t.Errorf("%q, %v", parts, ok)
 	}
 }
@@ -387,7 +387,7 @@ func FuzzReceiveBroadcast(f *testing.F) {
 	f.Add(broadcast.Message(broadcast.AllSubscriptions, []byte{1}, []byte("c*"), []byte{2}, []byte{3}, nil, []byte{1}, nil))
 	s := newFake(f, 1, Options{}).nodes[0].server
 	f.Fuzz(func(t *testing.T, m []byte) {
-		answer := s.ReceiveBroadcast("n2", m)
+		answer := s.ReceiveBroadcast(sender("n2"), m)
 		if _, ok := broadcast.SplitParts(answer); !ok {
 			t.Errorf("%q is answered with %q", m, answer)
 		}

@@ -171,8 +171,9 @@ func TestRedirectedMessages(t *testing.T) {
 // fakeFeed is a change feed that delivers to the servers of all nodes at once.
 type fakeFeed struct{ *fakeCluster }
 
-func (fakeFeed) Subscribe(wire.Subscription) {}
-func (fakeFeed) Events() wire.Events         { return 0 }
+func (fakeFeed) HasSlot(uint16) bool { return true }
+func (fakeFeed) Subscribe()          {}
+func (fakeFeed) Events() wire.Events { return 0 }
 
 func (f fakeFeed) Report(n *wire.ChangeBatch) <-chan struct{} {
 	for _, node := range f.nodes {

@@ -16,7 +16,7 @@ func TestExpiriesOfRivalLeaders(t *testing.T) {
 		defer stop()
 		n := net.nodes["subscriber"]
 		n.set(func() { n.wants.Events = 1 })
-		n.Subscribe(n.wants)
+		n.Subscribe()
 		now := time.Now().UnixMilli()
 		events := []struct {
 			from, name string

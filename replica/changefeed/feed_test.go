@@ -3,6 +3,7 @@ package changefeed
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -17,6 +18,7 @@ type network struct {
 	mu    sync.Mutex
 	nodes map[string]*node
 	lost  map[string]bool
+	calls int
 }
 
 type node struct {
@@ -28,10 +30,12 @@ type node struct {
 	fn    func(*wire.ChangeBatch) (heard <-chan struct{})
 }
 
-func (n *node) Up(string) bool { return true }
+func (n *node) Up(string) bool                   { return true }
+func (n *node) Speaks(string, peer.Version) bool { return true }
 
 func (n *node) Call(to string, _ peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
 	n.net.mu.Lock()
+	n.net.calls++
 	lost, other := n.net.lost[to] || n.net.lost[n.name], n.net.nodes[to]
 	n.net.mu.Unlock()
 	go func() {
@@ -41,7 +45,7 @@ func (n *node) Call(to string, _ peer.Class, kind uint8, body []byte, deadline t
 			return
 		}
 		time.Sleep(time.Millisecond)
-		other.serve(n.name, kind, body, &answer{done})
+		other.serve(n.name, func() bool { return false }, kind, body, &answer{done})
 	}()
 }
 
@@ -60,7 +64,7 @@ func start(names ...string) (*network, func()) {
 		n := &node{net: net, name: name}
 		n.Feed = New(Options{
 			Self: name, Peers: n, Now: time.Now, Owners: func(uint16) []string { return names[:min(3, len(names))] },
-			IsEjected: func(string) bool { return false },
+			IsEjected: func(string) bool { return false }, IsUp: n.Up, MayBeBypassed: func() bool { return false },
 			Others: func() []string {
 				return slices.DeleteFunc(slices.Clone(names), func(o string) bool { return o == name })
 			},
@@ -133,7 +137,7 @@ func TestSubscription(t *testing.T) {
 			t.Errorf("without followers a writer waits for %v", took)
 		}
 		a.set(func() { a.wants.Changes = true })
-		a.Subscribe(a.wants)
+		a.Subscribe()
 		b.store("k")
 		a.store("own")
 		a.hears(t, "changes", "k", "own")
@@ -175,7 +179,7 @@ func TestLostReportInvalidates(t *testing.T) {
 		defer stop()
 		a, b := net.nodes["a"], net.nodes["b"]
 		a.set(func() { a.wants.Changes = true })
-		a.Subscribe(a.wants)
+		a.Subscribe()
 		b.removeSubscribers(func(*subscriber) bool { return true }) // as if an answer had been lost
 		time.Sleep(heartbeat)
 		synctest.Wait()
@@ -191,7 +195,7 @@ func TestEventsAfterLateAnswer(t *testing.T) {
 		defer stop()
 		a, b := net.nodes["a"], net.nodes["b"]
 		a.set(func() { a.wants = wire.Subscription{Changes: true, Events: 1} })
-		a.Subscribe(a.wants)
+		a.Subscribe()
 		a.set(func() { net.lost["a"] = true })
 		b.store("k")
 		a.set(func() { net.lost["a"] = false })
@@ -210,15 +214,62 @@ func TestSubscribeWhileUnsubscribing(t *testing.T) {
 		a, b := net.nodes["a"], net.nodes["b"]
 		events := wire.Subscription{Events: 1}
 		a.set(func() { a.wants = events })
-		a.Subscribe(events)
+		a.Subscribe()
 		a.set(func() { a.wants = wire.Subscription{} })
-		time.Sleep(heartbeat - time.Millisecond/2) // the heartbeat is on its way
+		time.Sleep(2*idleHeartbeats*heartbeat - time.Millisecond/2) // the heartbeat is on its way
 
 		a.set(func() { a.wants = events })
-		a.Subscribe(events)
+		a.Subscribe()
 		time.Sleep(10 * time.Millisecond)
 		b.Report(&wire.ChangeBatch{Events: []wire.Event{{Class: 1, Name: "set"}}})
 		time.Sleep(10 * time.Millisecond)
 		a.hears(t, "an event", "set")
+	})
+}
+
+// Among many members, a subscriber costs a few messages, and none for what its clients do not want.
+func TestFilteredSubscription(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, stop := start(strings.Split("abcdefghijkl", "")...)
+		defer stop()
+		owner, fallback, l := net.nodes["a"], net.nodes["d"], net.nodes["l"]
+		want := func(slots ...uint16) {
+			filter := &wire.ChangeFilter{Keys: wire.Prefixes{"user:"}, Channels: wire.Prefixes{"__keyevent@0__:del"}}
+			for _, slot := range slots {
+				filter.Slots.Add(slot)
+			}
+			l.set(func() { l.wants = wire.Subscription{Changes: true, Events: 1, Filter: filter} })
+			l.Subscribe()
+		}
+		costs := func(what string, calls int, do func()) {
+			t.Helper()
+			l.set(func() { net.calls = 0 })
+			do()
+			time.Sleep(5 * time.Millisecond)
+			l.set(func() {
+				if net.calls != calls {
+					t.Errorf("%s takes %d calls, want %d", what, net.calls, calls)
+				}
+			})
+		}
+		event := func(name string) { owner.Report(&wire.ChangeBatch{Events: []wire.Event{{Class: 1, Name: name}}}) }
+		want(1)
+		costs("what nobody wants", 0, func() { owner.store("k"); event("set") })
+		costs("a prefix and an event", 2, func() { owner.store("user:1"); event("del") })
+		costs("a further slot", 3, func() { want(0, 1) })
+		costs("its changes", 2, func() { owner.store("k"); fallback.store("hinted") })
+		want(1)
+		costs("an idle minute", 240*renewalsPerHeartbeat, func() { time.Sleep(time.Minute) })
+		costs("a slot that is given up", 0, func() { owner.store("k") })
+		l.hears(t, "in all", "user:1", "del", "k", "hinted")
+
+		for _, name := range l.opts.Others() { // whether or not it is the member's turn
+			n := net.nodes[name]
+			for what, fault := range map[string]func(){"a lost report": func() { n.dropChanges((*n.subscribers.Load())[0]) }, "a sloppy read": n.SloppyRead} {
+				fault()
+				time.Sleep(heartbeat)
+				l.hears(t, what, "all")
+			}
+		}
 	})
 }

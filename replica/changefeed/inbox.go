@@ -2,7 +2,6 @@ package changefeed
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +18,8 @@ type inbox struct {
 	strict   atomic.Bool   // all members are strict; else every report is announced
 	wake     chan struct{} // capacity 1; a token means that the deduper may have a deadline
 	expiries expiryFilter
+	// filter passes the changes that all owners report. Any other would wait in vain for a majority.
+	filter atomic.Pointer[wire.ChangeFilter]
 
 	// mu is held while deliver runs: a duplicate must not be answered before its change is
 	// announced.
@@ -34,14 +35,14 @@ func newInbox(hear func(*wire.ChangeBatch), owners func(slot uint16) []string, n
 	}
 }
 
-// receive processes a node's report, and does not retain n, but may change its events. It calls answer once,
+// receive processes a node's report, and does not retain n, but may change it. It calls answer once,
 // when the writes that the node has coordinated are announced, and at the latest after maxDelay.
 func (in *inbox) receive(from string, n *wire.ChangeBatch, answer func()) {
-	n.Events = slices.DeleteFunc(n.Events, func(e wire.Event) bool { return !in.expiries.admits(from, &e) })
+	n.Events = passing(n.Events, func(e *wire.Event) bool { return in.expiries.admits(from, e) })
 	if n.All != 0 || len(n.Events) > 0 {
 		in.deliver(&wire.ChangeBatch{All: n.All, By: n.By, Events: n.Events})
 	}
-	if len(n.Changes) == 0 {
+	if n.Changes = passing(n.Changes, in.filter.Load().PassesChange); len(n.Changes) == 0 {
 		answer()
 		return
 	}

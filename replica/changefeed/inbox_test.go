@@ -17,7 +17,7 @@ func withSubscriber(t *testing.T, test func(t *testing.T, a, b, c, d *node)) {
 		defer stop()
 		d := net.nodes["d"]
 		d.set(func() { d.wants.Changes = true })
-		d.Subscribe(d.wants)
+		d.Subscribe()
 		test(t, net.nodes["a"], net.nodes["b"], net.nodes["c"], d)
 	})
 }

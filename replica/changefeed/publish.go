@@ -8,14 +8,18 @@ import (
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // subscriber is a node that has subscribed to this node's changes.
 type subscriber struct {
-	name    string // "" is this node
-	epoch   uint64 // sent in each ack; a new epoch means that reports may have been lost
-	wants   wire.Subscription
-	renewed atomic.Int64 // when the subscription was last renewed, Unix ns
+	name      string // "" is this node
+	epoch     uint64 // sent in each ack; a new epoch means that reports may have been lost
+	wants     wire.Subscription
+	hasHungUp func() bool  // the connection that brought the filter has ended
+	renewed   atomic.Int64 // when the subscription was last renewed, Unix ns
+
+	toldStrict bool // in its last ack; Feed.mu guards it
 }
 
 // Report sends each subscriber the part of n that it has subscribed to. announced is closed
@@ -30,9 +34,10 @@ func (f *Feed) Report(n *wire.ChangeBatch) (announced <-chan struct{}) {
 		if !to.wants.Changes {
 			some.All, some.Changes = 0, nil
 		}
-		if n.Events != nil {
-			some.Events = slices.DeleteFunc(slices.Clone(n.Events), func(e wire.Event) bool { return e.Class&to.wants.Events == 0 })
-		}
+		some.Changes = passing(some.Changes, to.wants.Filter.PassesChange)
+		some.Events = passing(n.Events, func(e *wire.Event) bool {
+			return e.Class&to.wants.Events != 0 && (to.wants.Filter.PassesEvent(e) || f.mayLackFilter(to))
+		})
 		relies := some.All != 0 || len(some.Changes) > 0
 		switch {
 		case !relies && len(some.Events) == 0:
@@ -61,6 +66,27 @@ func (f *Feed) Report(n *wire.ChangeBatch) (announced <-chan struct{}) {
 	return w.done
 }
 
+// mayLackFilter reports whether a subscriber may have widened its filter without this node's ack. It then
+// gets all events: no invalidation makes up for those.
+func (f *Feed) mayLackFilter(sub *subscriber) bool {
+	return f.opts.MayBeBypassed() || !f.opts.Peers.Up(sub.name) || sub.hasHungUp()
+}
+
+// passing returns the elements that pass a test, which it calls once for each. It does not change all.
+func passing[T any](all []T, passes func(*T) bool) []T {
+	some := all[:0:0]
+	for i := range all {
+		switch {
+		case !passes(&all[i]):
+		case len(some) == i:
+			some = all[: i+1 : i+1]
+		default:
+			some = append(some, all[i])
+		}
+	}
+	return some
+}
+
 // send sends n to another node.
 func (f *Feed) send(to string, n *wire.ChangeBatch, within time.Duration, done func(peer.Reply)) {
 	f.opts.Peers.Call(to, peer.Foreground, peer.KindReport, wire.AppendReport(nil, n), time.Now().Add(within), done)
@@ -75,7 +101,7 @@ func (f *Feed) dropChanges(on *subscriber) {
 	if at := slices.IndexFunc(all, func(sub *subscriber) bool { return sub.epoch == on.epoch }); at >= 0 {
 		next := &subscriber{name: on.name, epoch: rand.Uint64() | 1, wants: wire.Subscription{Events: all[at].wants.Events}}
 		next.renewed.Store(all[at].renewed.Load())
-		all[at] = next
+		all[at], f.reminders[on.name] = next, true
 		f.setSubscribers(all)
 	}
 }
@@ -102,18 +128,18 @@ func (w *pendingReport) ack() {
 }
 
 // acceptSubscription adds, renews, changes or ends a node's subscription, and returns the ack.
-func (f *Feed) acceptSubscription(name string, wants wire.Subscription) wire.SubscriptionAck {
+func (f *Feed) acceptSubscription(name string, wants wire.Subscription, hasHungUp func() bool) wire.SubscriptionAck {
 	if wants.Changes {
 		f.reads.enable()
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	all := *f.subscribers.Load()
-	next := &subscriber{name: name, epoch: rand.Uint64() | 1, wants: wants}
+	next := &subscriber{name: name, epoch: rand.Uint64() | 1, wants: wants, hasHungUp: hasHungUp}
 	next.renewed.Store(time.Now().UnixNano())
 	at := slices.IndexFunc(all, func(sub *subscriber) bool { return sub.name == name })
 	switch {
-	case wants == (wire.Subscription{}):
+	case wants.IsEmpty():
 		if at >= 0 {
 			f.setSubscribers(slices.Delete(slices.Clone(all), at, at+1))
 		}
@@ -128,11 +154,18 @@ func (f *Feed) acceptSubscription(name string, wants wire.Subscription) wire.Sub
 		next = all[at]
 		next.renewed.Store(time.Now().UnixNano())
 	}
-	return wire.SubscriptionAck{Number: next.epoch, Strict: !f.reads.sloppy()}
+	delete(f.reminders, name)
+	next.toldStrict = !f.reads.sloppy()
+	return wire.SubscriptionAck{Number: next.epoch, Strict: next.toldStrict}
 }
 
 // expireSubscribers removes the subscribers whose lease has run out.
 func (f *Feed) expireSubscribers() {
+	for _, sub := range *f.subscribers.Load() {
+		if sub.name != "" && f.opts.Peers.Up(sub.name) && f.opts.Peers.Speaks(sub.name, peer.VersionFeedFilter) {
+			sub.renewed.Store(time.Now().UnixNano())
+		}
+	}
 	old := time.Now().Add(-lease).UnixNano()
 	f.removeSubscribers(func(sub *subscriber) bool { return sub.name != "" && sub.renewed.Load() < old })
 }
@@ -142,6 +175,11 @@ func (f *Feed) removeSubscribers(which func(*subscriber) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if all := *f.subscribers.Load(); slices.ContainsFunc(all, which) {
+		for _, sub := range all {
+			if which(sub) {
+				f.reminders[sub.name] = true
+			}
+		}
 		f.setSubscribers(slices.DeleteFunc(slices.Clone(all), which))
 	}
 }
@@ -167,7 +205,7 @@ func (f *Feed) Events() wire.Events { return wire.Events(f.events.Load()) }
 
 // Serve handles req if it is for the change feed, and reports whether it is. It never blocks.
 func (f *Feed) Serve(req *peer.Request) bool {
-	return f.serve(req.From.Name, req.Kind, req.Body, req)
+	return f.serve(req.From.Name, req.Origin().IsClosed, req.Kind, req.Body, req)
 }
 
 // responder is a *peer.Request.
@@ -176,15 +214,21 @@ type responder interface {
 	Fail(code peer.Code, text string)
 }
 
-func (f *Feed) serve(from string, kind uint8, body []byte, a responder) bool {
+func (f *Feed) serve(from string, hasHungUp func() bool, kind uint8, body []byte, a responder) bool {
 	switch kind {
 	case peer.KindSubscribe:
+		if len(body) == 0 {
+			f.markDue(from)
+			wakeup.Signal(f.reminded)
+			a.Reply(wire.AppendSubscription(nil, f.opts.Wants().Unfiltered()))
+			break
+		}
 		wants, err := wire.DecodeSubscription(body)
 		if err != nil {
 			a.Fail(peer.CodeMalformed, err.Error())
 			break
 		}
-		a.Reply(wire.AppendSubscriptionAck(nil, f.acceptSubscription(from, wants)))
+		a.Reply(wire.AppendSubscriptionAck(nil, f.acceptSubscription(from, wants, hasHungUp)))
 	case peer.KindReport:
 		n, err := wire.DecodeReport(body)
 		if err != nil {

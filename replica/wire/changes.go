@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"math"
+	"strconv"
 
 	"github.com/dynaring/dynaring/storage/codec"
 )
@@ -62,6 +63,16 @@ type Event struct {
 	Name  string
 	Key   Key
 	At    int64 // of "expired": the key's expiry in Unix ms; else 0
+}
+
+// KeyspaceChannel returns the channel that gets the event's name.
+func (e *Event) KeyspaceChannel() []byte {
+	return append([]byte("__keyspace@"+strconv.Itoa(int(e.Key.DB))+"__:"), e.Key.Key...)
+}
+
+// KeyeventChannel returns the channel that gets the event's key.
+func (e *Event) KeyeventChannel() []byte {
+	return []byte("__keyevent@" + strconv.Itoa(int(e.Key.DB)) + "__:" + e.Name)
 }
 
 // Events is a bit set of event classes and channels, as in notify-keyspace-events.
@@ -126,26 +137,32 @@ func DecodeReport(body []byte) (n ChangeBatch, err error) {
 }
 
 // Subscription is a KindSubscribe request, which subscribes the sender to a node's change feed.
-// It is repeated as a heartbeat.
+// An empty request is a reminder, and is answered with a Subscription.
 //
-//	request  flags 1 (1: of changes), events
+//	request  flags 1 (1: of changes, 2: filtered), events; and a filter, if it has one
 //	answer   number 8; and a byte 1 if the node is strict
 type Subscription struct {
 	Changes bool
 	Events  Events // of these classes
+	Filter  *ChangeFilter
 }
 
 // AppendSubscription appends a KindSubscribe request to dst.
 func AppendSubscription(dst []byte, f Subscription) []byte {
-	return binary.AppendUvarint(append(dst, flagIf(f.Changes, 1)), uint64(f.Events))
+	if dst = binary.AppendUvarint(append(dst, flagIf(f.Changes, 1)|flagIf(f.Filter != nil, 2)), uint64(f.Events)); f.Filter != nil {
+		dst = appendChangeFilter(dst, f.Filter)
+	}
+	return dst
 }
 
 // DecodeSubscription reads a KindSubscribe request.
 func DecodeSubscription(body []byte) (f Subscription, err error) {
 	r := reader{Reader: codec.Read(body)}
 	flags := r.Byte()
-	r.Check(flags <= 1)
-	f.Changes, f.Events = flags == 1, Events(r.Uint())
+	r.Check(flags <= 3)
+	if f.Changes, f.Events = flags&1 != 0, Events(r.Uint()); flags&2 != 0 {
+		f.Filter = r.changeFilter()
+	}
 	return f, r.end("subscription")
 }
 

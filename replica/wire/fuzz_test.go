@@ -60,7 +60,7 @@ func messages(t testing.TB) []message {
 		{"holds", AppendHolds(nil, []merkle.Leaves{leaves}), func(b []byte) error { _, err := DecodeHolds(b); return err }},
 		{"held", AppendHeld(nil, []uint16{5}), func(b []byte) error { _, err := DecodeHeld(b, 1); return err }},
 		{"report", AppendReport(nil, &ChangeBatch{All: AllClients, Events: []Event{{1 << 9, "set", key, 0}, {1 << 6, "expired", key, 7}}, Changes: []Change{{Key: key, By: 3, From: 4, To: 5, Source: Origin, WeakRead: true}}}), func(b []byte) error { _, err := DecodeReport(b); return err }},
-		{"follow", AppendSubscription(nil, Subscription{Changes: true, Events: 300}), func(b []byte) error { _, err := DecodeSubscription(b); return err }},
+		{"follow", AppendSubscription(nil, Subscription{Changes: true, Events: 300, Filter: &ChangeFilter{Keys: Prefixes{"k"}}}), func(b []byte) error { _, err := DecodeSubscription(b); return err }},
 		{"followed", AppendSubscriptionAck(nil, SubscriptionAck{Number: 5}), func(b []byte) error { _, err := DecodeSubscriptionAck(b); return err }},
 		{"listing", AppendListing(nil, Listing{[]Listed{{key, 9}}, []byte("n")}), func(b []byte) error { _, err := DecodeListing(b); return err }},
 	}

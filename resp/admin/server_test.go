@@ -83,7 +83,8 @@ func (n *fakeNode) Loading() bool        { return false }
 // noFeed is a change feed without changes.
 type noFeed struct{}
 
-func (noFeed) Subscribe(wire.Subscription)                      {}
+func (noFeed) HasSlot(uint16) bool                              { return true }
+func (noFeed) Subscribe()                                       {}
 func (noFeed) Events() wire.Events                              { return 0 }
 func (noFeed) Report(*wire.ChangeBatch) (heard <-chan struct{}) { return nil }
 

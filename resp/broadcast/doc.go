@@ -1,4 +1,4 @@
-// Package broadcast encodes the messages that one node's Redis server sends to all others:
+// Package broadcast encodes the messages that one node's Redis server sends to others:
 // published messages, questions about subscriptions, requests about scripts, and notices of a stop.
 //
 // A message is one byte, the [Op], followed by parts. A part is its length as an unsigned varint,

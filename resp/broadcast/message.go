@@ -17,11 +17,14 @@ import "encoding/binary"
 //	j   µs                outcome    the same for functions
 //	r                     ms, name, arguments   of the function that has run for the longest time
 //	x   node ID, start               the node is about to redirect its clients, and to stop
-//	l   entries                      replace the sender's subscriptions in the directory
-//	u   entries                      update them
-//	w                                withdraw them
+//	l   entries           ack        replace the sender's subscriptions in the directory
+//	u   ns, entries       ack        update them; they have changed after that uptime of the receiver
+//	w                     ack        withdraw them
+//	b   publications                 that the receiver may have missed
 //
-// An entry is three parts: the kind of subscription, its name, and the number of subscribers.
+// Without a message, p and s only count. An entry is three parts: the kind of subscription, its name, and the
+// number of subscribers. An ack is the node's uptime in ns, and its connection to the sender, or 0. A
+// publication is four parts: its age in ns, p or s as a number, the channel, and the message.
 type Op = byte
 
 // The operations.
@@ -42,24 +45,37 @@ const (
 	AllSubscriptions     Op = 'l'
 	ChangedSubscriptions Op = 'u'
 	TooManySubscriptions Op = 'w'
+	Missed               Op = 'b'
 )
 
 // Peers are the other nodes of the cluster.
 type Peers interface {
-	// TellOtherSites sends a message to the live nodes of other sites.
-	TellOtherSites(message []byte)
-
-	// Others returns the names of the site's other members.
+	// Others returns the names of the site's other members, in a new slice.
 	Others() []string
+	// InOtherSites returns the names of the members of all other sites.
+	InOtherSites() []string
 	// Send sends a message to a member, which receives the messages of one caller in their order. It
-	// never waits, and keeps nothing of the message. It calls lost, unless that is nil, if the message
-	// may not arrive.
-	Send(member string, message []byte, lost func()) Answer
+	// never waits, and keeps nothing of the message.
+	Send(member string, message []byte) Answer
+	// Call is like Send, but calls done with the answer however late that is, or with nil if the message
+	// may be lost. done must not block or keep the answer, and may run before Call returns.
+	Call(member string, message []byte, done func(answer []byte))
 	// Reaches reports whether a member is expected to get what is sent now, if only after a pause.
 	Reaches(member string) bool
-	// Connection identifies the connection to a member; 0: there is none, or the member's release has
-	// no directory of subscriptions.
-	Connection(member string) int64
+	// IsPrompt reports whether a member is up and in service, so that clients may wait for it.
+	IsPrompt(member string) bool
+	// MayBeBypassed reports whether the other members may have stopped waiting for this node.
+	MayBeBypassed() bool
+	// Connection identifies the connection to a member; 0: there is none. hasDirectory means that there is
+	// one, and that the member's release has a directory of subscriptions.
+	Connection(member string) (id int64, hasDirectory bool)
+}
+
+// Sender is the member that has sent a message.
+type Sender struct {
+	Name string
+	// HasHungUp reports whether the connection of the message has ended.
+	HasHungUp func() bool
 }
 
 // Answer waits a short time for a member's answer, and may be called once. isLate means that there is

@@ -81,8 +81,10 @@ type Cluster interface {
 
 // ChangeFeed tells the server of writes and keyspace events on all nodes: *changefeed.Feed.
 type ChangeFeed interface {
-	// Subscribe returns once the feed delivers all that is wanted. The server's Wants already says so.
-	Subscribe(wanted wire.Subscription)
+	// Subscribe returns once the feed delivers all that the server's Wants returns.
+	Subscribe()
+	// HasSlot reports whether the feed delivers the changes of a slot, which Wants already includes.
+	HasSlot(slot uint16) bool
 	// Events returns the classes of keyspace events that any node has subscribers for.
 	Events() wire.Events
 	// Report sends changes to all servers. The channel is closed when they have got them; nil:

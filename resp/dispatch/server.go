@@ -89,13 +89,14 @@ func (s *Server) AnnouncedVersion() string {
 func (s *Server) SettingsChanged() {
 	s.Logins.Refresh()
 	s.Tracker.Trim()
-	s.Feed.Subscribe(s.Wants())
+	s.Feed.Subscribe()
 }
 
 // Wants returns what the server needs from the change feed now.
 func (s *Server) Wants() wire.Subscription {
-	_, keys, _, prefixes := s.Tracker.Sizes()
-	return wire.Subscription{Changes: keys+prefixes > 0, Events: s.Hub.WantedEvents(s.Settings().Events)}
+	wants := s.Tracker.Wants()
+	wants.Events, wants.Filter.Channels = s.Hub.WantedEvents(s.Settings().Events)
+	return wants
 }
 
 // Stats returns the server's counts.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/broadcast"
@@ -20,10 +21,16 @@ type Hub struct {
 	directory    directory
 	advertiser   advertiser
 	listingBytes atomic.Int64 // what the subscriptions take in a directory
-	events       atomic.Int32 // subscriptions that may match keyspace notifications
 
-	mu sync.RWMutex
-	by [output.ChannelKinds]map[string][]Subscriber // the slices are replaced, never changed
+	mu     sync.RWMutex
+	by     [output.ChannelKinds]map[string]audience
+	events map[topic]bool // those that may match keyspace notifications
+}
+
+// audience is the subscribers of a channel or pattern.
+type audience struct {
+	subscribers []Subscriber // replaced, never changed
+	since       time.Time    // it has had some
 }
 
 // Subscriber is a client of this node.
@@ -35,7 +42,10 @@ type Subscriber struct {
 
 // NewHub returns a hub without subscribers.
 func NewHub(peers broadcast.Peers) *Hub {
-	return &Hub{peers: peers, directory: directory{members: map[string]*listing{}}, advertiser: advertiser{streams: map[string]*stream{}}}
+	return &Hub{
+		peers: peers, events: map[topic]bool{}, advertiser: advertiser{streams: map[string]*stream{}},
+		directory: directory{peers: peers, start: time.Now(), members: map[string]*recipient{}},
+	}
 }
 
 // Subscribe subscribes a client to a channel or pattern, and reports whether the subscription is new.
@@ -71,33 +81,31 @@ func (h *Hub) add(kind output.ChannelKind, name string, o Subscriber) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.by[kind] == nil {
-		h.by[kind] = map[string][]Subscriber{}
+		h.by[kind] = map[string]audience{}
 	}
-	old := h.by[kind][name]
-	h.by[kind][name] = append(old[:len(old):len(old)], o)
-	if len(old) == 0 {
+	a, exists := h.by[kind][name]
+	if !exists {
+		a.since = time.Now()
 		h.listingBytes.Add(int64(entryBytes + len(name)))
 	}
+	h.by[kind][name] = audience{append(slices.Clip(a.subscribers), o), a.since}
 	if MatchesEvents(kind, name) {
-		h.events.Add(1)
+		h.events[topic{kind, name}] = true
 	}
 }
 
 func (h *Hub) remove(kind output.ChannelKind, name string, o Subscriber) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	old := h.by[kind][name]
-	at := slices.Index(old, o)
-	if at >= 0 && MatchesEvents(kind, name) {
-		h.events.Add(-1)
-	}
-	switch {
+	a := h.by[kind][name]
+	switch at := slices.Index(a.subscribers, o); {
 	case at < 0:
-	case len(old) == 1:
+	case len(a.subscribers) == 1:
 		delete(h.by[kind], name)
+		delete(h.events, topic{kind, name})
 		h.listingBytes.Add(-int64(entryBytes + len(name)))
 	default:
-		h.by[kind][name] = slices.Concat(old[:at], old[at+1:])
+		h.by[kind][name] = audience{slices.Concat(a.subscribers[:at], a.subscribers[at+1:]), a.since}
 	}
 }
 
@@ -115,7 +123,7 @@ func (h *Hub) Sizes() (n [output.ChannelKinds]int) {
 type match struct {
 	kind output.ChannelKind
 	name string
-	out  []Subscriber
+	audience
 }
 
 func (f match) deliver(s Subscriber, m *output.Message) bool { return s.Out.Deliver(m, f.kind, f.name) }
@@ -125,7 +133,7 @@ func (f match) deliver(s Subscriber, m *output.Message) bool { return s.Out.Deli
 func (h *Hub) find(kind output.ChannelKind, channel []byte) (all []match) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	if out := h.by[kind][string(channel)]; out != nil {
+	if out, ok := h.by[kind][string(channel)]; ok {
 		all = append(all, match{kind, string(channel), out})
 	}
 	if kind == output.ShardChannel {
@@ -137,6 +145,14 @@ func (h *Hub) find(kind output.ChannelKind, channel []byte) (all []match) {
 		}
 	}
 	return all
+}
+
+// receivers returns how many subscriptions of this node match a channel.
+func (h *Hub) receivers(kind output.ChannelKind, channel []byte) (n int64) {
+	for _, found := range h.find(kind, channel) {
+		n += int64(len(found.subscribers))
+	}
+	return n
 }
 
 // publishLocally delivers a message to this node's subscribers, and returns how many
@@ -157,7 +173,7 @@ func (h *Hub) publishTo(deliver func(Subscriber, *output.Message, match) bool, k
 		default:
 			p = output.NewMessage([]byte("pmessage"), []byte(f.name), channel, message)
 		}
-		for _, o := range f.out {
+		for _, o := range f.subscribers {
 			if deliver(o, p, f) {
 				n++
 			}
@@ -177,5 +193,5 @@ func (h *Hub) names(kind output.ChannelKind) []string {
 func (h *Hub) count(kind output.ChannelKind, name []byte) int {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	return len(h.by[kind][string(name)])
+	return len(h.by[kind][string(name)].subscribers)
 }

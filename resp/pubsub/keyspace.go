@@ -1,7 +1,6 @@
 package pubsub
 
 import (
-	"strconv"
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -14,33 +13,35 @@ import (
 // notify-keyspace-events says. The node that has run a command sends its events through the
 // change feed (package changefeed) to the nodes that have such subscribers, and to no others.
 
-const (
-	keyspaceChannel = "__keyspace@"
-	keyeventChannel = "__keyevent@"
-)
-
 // MatchesEvents reports whether a channel or pattern may get keyspace notifications.
 func MatchesEvents(kind output.ChannelKind, name string) bool {
 	const common = "__key"
-	if kind == output.ShardChannel {
-		return false
-	}
-	if kind == output.Pattern {
-		if at := strings.IndexAny(name, `*?[\`); at >= 0 {
-			name = name[:min(at, len(common))]
-			return strings.HasPrefix(common, name)
-		}
-	}
-	return strings.HasPrefix(name, common)
+	prefix := topic{kind, name}.prefix()
+	return kind != output.ShardChannel && (strings.HasPrefix(prefix, common) || prefix != name && strings.HasPrefix(common, prefix))
 }
 
-// WantedEvents returns the classes of events that this node's subscribers get. classes is the
-// setting notify-keyspace-events.
-func (h *Hub) WantedEvents(classes wire.Events) wire.Events {
-	if h.events.Load() == 0 || classes&(command.EventKeyspace|command.EventKeyevent) == 0 {
-		return 0
+// prefix returns what all channels that match the topic begin with.
+func (t topic) prefix() string {
+	if at := strings.IndexAny(t.name, `*?[\`); at >= 0 && t.kind == output.Pattern {
+		return t.name[:at]
 	}
-	return classes &^ (command.EventKeyspace | command.EventKeyevent)
+	return t.name
+}
+
+// WantedEvents returns the classes of events that this node's subscribers get, and their channels. classes
+// is the setting notify-keyspace-events.
+func (h *Hub) WantedEvents(classes wire.Events) (_ wire.Events, channels wire.Prefixes) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	if len(h.events) == 0 || classes&(command.EventKeyspace|command.EventKeyevent) == 0 {
+		return 0, nil
+	}
+	for t := range h.events {
+		if channels = channels.With(t.prefix()); channels.Cover("") {
+			break
+		}
+	}
+	return classes &^ (command.EventKeyspace | command.EventKeyevent), channels
 }
 
 // PublishEvent delivers an event to this node's subscribers, if classes, the setting
@@ -55,11 +56,10 @@ func (h *Hub) PublishEvent(e *wire.Event, classes wire.Events, slots func() *top
 	to := func(s Subscriber, m *output.Message, f match) bool {
 		return (s.View == topology.PlainView || t == nil || t.InShard(s.Port, e.Key.Slot)) && f.deliver(s, m)
 	}
-	db := strconv.Itoa(int(e.Key.DB)) + "__:"
 	if classes&command.EventKeyspace != 0 {
-		h.publishTo(to, output.Channel, append([]byte(keyspaceChannel+db), e.Key.Key...), []byte(e.Name))
+		h.publishTo(to, output.Channel, e.KeyspaceChannel(), []byte(e.Name))
 	}
 	if classes&command.EventKeyevent != 0 {
-		h.publishTo(to, output.Channel, []byte(keyeventChannel+db+e.Name), e.Key.Key)
+		h.publishTo(to, output.Channel, e.KeyeventChannel(), e.Key.Key)
 	}
 }

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 )
 
 // table is the tracking table: the keys that clients may have cached, and the prefixes of
@@ -15,6 +18,8 @@ type table struct {
 	keys     map[string][]reader // the slices are never empty
 	items    int                 // the sum of their lengths
 	prefixes map[string][]int64
+	inSlot   map[uint16]int // how many keys
+	slots    wire.SlotBits  // that have keys
 }
 
 // reader is a client that may have cached a key.
@@ -36,9 +41,14 @@ func (t *table) Add(key []byte, r reader, most int) []evictedKey {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.keys == nil {
-		t.keys = map[string][]reader{}
+		t.keys, t.inSlot = map[string][]reader{}, map[uint16]int{}
 	}
 	all := t.keys[string(key)]
+	if all == nil {
+		slot := ring.Slot(key)
+		t.inSlot[slot]++
+		t.slots.Add(slot)
+	}
 	if !slices.ContainsFunc(all, func(known reader) bool { return known.Client == r.Client }) {
 		t.keys[string(key)] = append(all, r)
 		t.items++
@@ -77,14 +87,27 @@ func (t *table) TakeReaders(key []byte) []reader {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	readers = t.keys[string(key)]
-	t.deleteKey(string(key))
+	if readers = t.keys[string(key)]; readers != nil {
+		t.deleteKey(string(key))
+	}
 	return readers
 }
 
 func (t *table) deleteKey(key string) {
 	t.items -= len(t.keys[key])
 	delete(t.keys, key)
+	slot := ring.Slot([]byte(key))
+	if t.inSlot[slot]--; t.inSlot[slot] == 0 {
+		t.slots.Remove(slot)
+	}
+}
+
+// Subscription returns the subscription to the slots of the keys, and to the prefixes.
+func (t *table) Subscription() wire.Subscription {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	filter := &wire.ChangeFilter{Slots: t.slots, Keys: wire.Prefixes{}.With(slices.Sorted(maps.Keys(t.prefixes))...)}
+	return wire.Subscription{Changes: len(t.keys)+len(t.prefixes) > 0, Filter: filter}
 }
 
 // Keys returns all keys, in no order.
@@ -98,7 +121,7 @@ func (t *table) Keys() []string {
 func (t *table) Clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keys, t.items = nil, 0
+	t.keys, t.items, t.inSlot, t.slots = nil, 0, nil, wire.SlotBits{}
 }
 
 // AddPrefix subscribes a client to all keys with a prefix.

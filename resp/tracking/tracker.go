@@ -2,9 +2,11 @@ package tracking
 
 import (
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 )
 
 // Options configure a Tracker.
@@ -13,8 +15,10 @@ type Options struct {
 	Clients func() []*Client
 	MaxKeys func() int // in the tracking table; 0: no limit
 
-	// Subscribe returns once the change feeds of all nodes deliver what is wanted.
-	Subscribe func(wanted wire.Subscription)
+	// Subscribe returns once the change feeds of all nodes deliver what [Tracker.Wants] returns.
+	Subscribe func()
+	// HasSlot reports whether they deliver the changes of a slot already.
+	HasSlot func(slot uint16) bool
 }
 
 // Tracker records which keys the clients of a server may cache, and invalidates those keys when
@@ -51,7 +55,7 @@ func (t *Tracker) Enable(c *Client, mode *Mode) {
 		t.table.AddPrefix(p, c.id)
 	}
 	if mode.Broadcast {
-		t.opts.Subscribe(wire.Subscription{Changes: true})
+		t.opts.Subscribe()
 	}
 }
 
@@ -108,8 +112,13 @@ func (t *Tracker) RecordReads(c *Client, keys [][]byte, caching bool) {
 	for _, key := range keys {
 		t.invalidateEvicted(t.table.Add(key, r, most))
 	}
-	t.opts.Subscribe(wire.Subscription{Changes: true})
+	if slices.ContainsFunc(keys, func(key []byte) bool { return !t.opts.HasSlot(ring.Slot(key)) }) {
+		t.opts.Subscribe()
+	}
 }
+
+// Wants returns the subscription to the changes that clients have to be told of, with a new filter.
+func (t *Tracker) Wants() wire.Subscription { return t.table.Subscription() }
 
 // InvalidateOwnWrites sends the deferred invalidations at once if the client's batch has written. Those of keys
 // that the batch reads are repeated at its end, because a reply with the old value may be still to come.

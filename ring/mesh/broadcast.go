@@ -13,21 +13,18 @@ import (
 // call that times out makes a silent peer suspect before its time.
 const broadcastWait = 100 * time.Millisecond
 
-// Send sends a message of the Redis server to a member, at most once. It calls lost, unless that is nil,
-// if the message is refused or its connection ends. The result may be called once, and waits for the reply
-// if the member is up and in service. isLate means that there is no reply yet, but that the member is expected to
-// get the message.
-func (m *Mesh) Send(to string, message []byte, lost func()) (await func() (answer []byte, isLate bool)) {
+// Send sends a message of the Redis server to a member, at most once. The result may be called once, and
+// waits for the reply if the member is prompt. isLate means that there is no reply yet, but that the member is
+// expected to get the message.
+func (m *Mesh) Send(to string, message []byte) (await func() (answer []byte, isLate bool)) {
 	sent, came := time.Now(), make(chan []byte, 1)
-	isAwaited := m.Up(m.View(), to) && m.Outliers.State(to) == outlier.InService
+	isAwaited := m.IsPrompt(to)
 	m.Peers.Call(to, peer.Foreground, peer.KindBroadcast, message, sent.Add(AskTimeout), func(r peer.Reply) {
 		switch {
 		case r.Err == nil:
 			came <- bytes.Clone(r.Body)
 		case !errors.Is(r.Err, peer.ErrTimeout): // after a timeout it is still on its way
-			if came <- nil; lost != nil {
-				lost()
-			}
+			came <- nil
 		}
 	})
 	return func() ([]byte, bool) {
@@ -50,4 +47,16 @@ func (m *Mesh) Send(to string, message []byte, lost func()) (await func() (answe
 // Reaches reports whether a member is expected to get what is sent now, if only after a pause.
 func (m *Mesh) Reaches(name string) bool {
 	return m.Peers.Up(name) || m.Peers.MayBePaused(name) || m.Peers.Up(name) // the pause may just have ended
+}
+
+// IsPrompt reports whether a member is up and in service.
+func (m *Mesh) IsPrompt(name string) bool {
+	return m.Up(m.View(), name) && m.Outliers.State(name) == outlier.InService
+}
+
+// MayBeBypassed reports whether other members may have gone on without this node's answer: it is ejected, or
+// has yet to read what they sent while it was paused or cut off.
+func (m *Mesh) MayBeBypassed() bool {
+	p := m.Peers.now.Load()
+	return p == nil || p.InContactFor() < AskTimeout || m.Outliers.State("") != outlier.InService
 }

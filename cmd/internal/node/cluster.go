@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/dynaring/dynaring/antientropy/sites"
 	"github.com/dynaring/dynaring/cmd/internal/node/membership"
@@ -81,12 +82,20 @@ func (c cluster) Require(v peer.Version)       { c.n.gate.Require(v) }
 func (c cluster) Others() []string           { return c.n.mesh.Others(c.n.mesh.View().Ring) }
 func (c cluster) Reaches(member string) bool { return c.n.mesh.Reaches(member) }
 
-func (c cluster) Send(member string, message []byte, lost func()) broadcast.Answer {
-	return c.n.mesh.Send(member, message, lost)
+func (c cluster) IsPrompt(member string) bool { return c.n.mesh.IsPrompt(member) }
+func (c cluster) MayBeBypassed() bool         { return c.n.mesh.MayBeBypassed() }
+
+func (c cluster) Send(member string, message []byte) broadcast.Answer {
+	return c.n.mesh.Send(member, message)
 }
 
-func (c cluster) Connection(member string) int64 {
-	return c.n.mesh.Peers.Connection(member, peer.VersionDirectory)
+func (c cluster) Call(member string, message []byte, done func(answer []byte)) {
+	c.n.mesh.Peers.Call(member, peer.Foreground, peer.KindBroadcast, message, time.Time{}, func(r peer.Reply) { done(r.Body) })
+}
+
+func (c cluster) Connection(member string) (id int64, hasDirectory bool) {
+	id = c.n.mesh.Peers.Connection(member, peer.Oldest)
+	return id, id != 0 && id == c.n.mesh.Peers.Connection(member, peer.VersionDirectory)
 }
 
 func (c cluster) ScriptStore(k scriptstore.Kind) *scriptstore.Store { return c.n.scripts.Current(k) }
@@ -119,7 +128,12 @@ func (c cluster) Plan(ctx context.Context, changes []gossip.Change) (any, error)
 
 func (c cluster) SiteRing() *ring.Ring { return c.n.mesh.View().Ring }
 
-func (c cluster) TellOtherSites(message []byte) { c.n.mesh.TellOtherSites(peer.KindBroadcast, message) }
+func (c cluster) InOtherSites() (names []string) {
+	for _, site := range c.n.mesh.View().Ring.OtherSites() {
+		names = append(names, site.Names()...)
+	}
+	return names
+}
 
 func (c cluster) ChangeSites(change sites.Change) (any, error) {
 	text, err := c.n.sites.Change(change)
