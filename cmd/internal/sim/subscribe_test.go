@@ -35,16 +35,16 @@ func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 		} {
 			c.mustFault(t, strings.Split(test.before, "; ")...)
 			publisher, subscriber := newTracker(t, c, test.from), newTracker(t, c, test.at)
-			for publisher.do("PING") != "PONG" || subscriber.do("PING") != "PONG" {
+			for strings.Contains(fmt.Sprint(publisher.do("PUBLISH other m"), subscriber.do("PUBLISH other m")), "LOADING") {
 				time.Sleep(time.Millisecond)
 			}
 			publish := func(payload string) {
 				publisher.do(fmt.Sprintf("PUBLISH c%d %s", i, payload))
 			}
 			began := time.Now()
-			subscriber.do("SUBSCRIBE other", "UNSUBSCRIBE other", fmt.Sprintf("PSUBSCRIBE c%d*", i))
-			if took := time.Since(began); took > 350*time.Millisecond {
-				t.Errorf("%s: three commands take %v", test.before, took)
+			reply := subscriber.do("SUBSCRIBE other", "UNSUBSCRIBE other", fmt.Sprintf("PSUBSCRIBE c%d*", i))
+			if took := time.Since(began); took > 350*time.Millisecond || !strings.Contains(fmt.Sprint(reply), "psubscribe") {
+				t.Errorf("%s: three commands take %v, and answer %v", test.before, took, reply)
 			}
 			publish("1")
 			publish("2")
@@ -98,7 +98,7 @@ func TestListenersDuringUpgrade(t *testing.T) {
 				}
 			}
 		}
-		listener := newTracker(t, c, "n1", "PSUBSCRIBE __keyspace@0__:first*")
+		listener := newTracker(t, c, "n4", "PSUBSCRIBE __keyspace@0__:first*")
 		c.mustFault(t, "stop n2", "start n2")
 		writer := newTracker(t, c, "n2")
 		for i := range 20 {
