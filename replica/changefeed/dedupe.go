@@ -39,6 +39,9 @@ type stateID struct {
 	digest uint64
 }
 
+// hashKey is part of the peer protocol: see [wire.KeyState].
+func hashKey(k wire.Key) uint64 { return xxhash.Sum64(k.Key) + uint64(k.DB) }
+
 // state is a state of a key that some owner has reported.
 type state struct {
 	id     stateID
@@ -100,7 +103,7 @@ func (d *deduper) stateOf(now time.Time, from string, c *wire.Change, owners []s
 	if c.To == 0 || owners == nil || !slices.Contains(owners, from) && c.Source != wire.Expiry { // a fallback's copy expires with the owners'
 		return nil
 	}
-	id := stateID{xxhash.Sum64(c.Key.Key) + uint64(c.Key.DB), c.To}
+	id := stateID{hashKey(c.Key), c.To}
 	if s := d.states[id]; s != nil {
 		if !slices.Equal(s.owners, owners) {
 			return nil
@@ -118,11 +121,15 @@ func (d *deduper) stateOf(now time.Time, from string, c *wire.Change, owners []s
 	}
 	s := &state{id: id, key: c.Key, owners: owners, first: now, votes: make([]vote, 0, len(owners))}
 	s.key.Key = bytes.Clone(s.key.Key)
+	d.remember(s)
+	return s
+}
+
+func (d *deduper) remember(s *state) {
 	if d.states == nil {
 		d.states = map[stateID]*state{}
 	}
-	d.states[id], d.queue = s, append(d.queue, s)
-	return s
+	d.states[s.id], d.queue = s, append(d.queue, s)
 }
 
 // addVote counts a vote for s, and announces s if that is due.

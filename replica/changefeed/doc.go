@@ -42,8 +42,8 @@
 //   - No majority reports a state within [maxDelay]. The state is announced then, and again with each
 //     report until a majority has it. So is whatever read repair, hinted handoff or anti-entropy
 //     bring after [stateMemory].
-//   - A write is under way while the node subscribes to its slot. Only the owners that store it later
-//     report it, so it is announced as above, and perhaps after its acknowledgement.
+//   - A write has no majority yet when the node subscribes to its slot (skipped.go). Only the owners that store
+//     it later report it, so it is announced as above, and perhaps after its acknowledgement.
 //   - A weak read, such as one at R = 1, can miss a majority. The replica that serves it flags its
 //     next reports of the slot (reads.go), and these are announced.
 //   - A sloppy read, which fallbacks answer, can miss any owner. Its node says so at the next

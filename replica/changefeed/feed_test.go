@@ -273,3 +273,32 @@ func TestFilteredSubscription(t *testing.T) {
 		}
 	})
 }
+
+// The last owner's report of a write is dropped exactly if a majority had it before the first read of the slot.
+func TestLateOwnerOfAnAddedSlot(t *testing.T) {
+	for _, subscriber := range []string{"a", "c", "d"} {
+		synctest.Test(t, func(t *testing.T) {
+			net, stop := start("a", "b", "c", "d")
+			defer stop()
+			n := net.nodes[subscriber]
+			subscribe := func(slots uint64) {
+				n.set(func() {
+					n.wants = wire.Subscription{Changes: true, Filter: &wire.ChangeFilter{Slots: wire.SlotBits{slots}}}
+				})
+				n.Subscribe()
+			}
+			store := func(owner, key string, source wire.Source) {
+				net.nodes[owner].report(wire.Change{Key: wire.Key{Key: []byte(key)}, To: 1, Source: source})
+			}
+			subscribe(0b10)
+			store("a", "seen", wire.Origin)
+			store("b", "seen", wire.Replicated)
+			store("a", "unseen", wire.Origin)
+			subscribe(0b11)
+			store("c", "seen", wire.Replicated)
+			store("c", "unseen", wire.Replicated)
+			time.Sleep(time.Second)
+			n.hears(t, "late reports", "unseen")
+		})
+	}
+}

@@ -19,7 +19,8 @@ type inbox struct {
 	wake     chan struct{} // capacity 1; a token means that the deduper may have a deadline
 	expiries expiryFilter
 	// filter passes the changes that all owners report. Any other would wait in vain for a majority.
-	filter atomic.Pointer[wire.ChangeFilter]
+	filter  atomic.Pointer[wire.ChangeFilter]
+	skipped skipLog
 
 	// mu is held while deliver runs: a duplicate must not be answered before its change is
 	// announced.
@@ -42,7 +43,14 @@ func (in *inbox) receive(from string, n *wire.ChangeBatch, answer func()) {
 	if n.All != 0 || len(n.Events) > 0 {
 		in.deliver(&wire.ChangeBatch{All: n.All, By: n.By, Events: n.Events})
 	}
-	if n.Changes = passing(n.Changes, in.filter.Load().PassesChange); len(n.Changes) == 0 {
+	n.Changes = passing(n.Changes, func(c *wire.Change) bool {
+		passes := in.filter.Load().PassesChange(c)
+		if !passes {
+			in.skipped.record(from, c)
+		}
+		return passes
+	})
+	if len(n.Changes) == 0 {
 		answer()
 		return
 	}

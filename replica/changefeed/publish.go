@@ -1,6 +1,7 @@
 package changefeed
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync/atomic"
@@ -28,6 +29,11 @@ type subscriber struct {
 // n. It fills in WeakRead of the changes.
 func (f *Feed) Report(n *wire.ChangeBatch) (announced <-chan struct{}) {
 	f.reads.markWeakReads(n.Changes)
+	if slices.ContainsFunc(*f.subscribers.Load(), func(sub *subscriber) bool { return sub.wants.Changes && sub.wants.Filter != nil }) {
+		for i := range n.Changes {
+			f.stored.record(f.opts.Self, &n.Changes[i])
+		}
+	}
 	w := &pendingReport{}
 	for _, to := range *f.subscribers.Load() {
 		some := *n
@@ -138,6 +144,7 @@ func (f *Feed) acceptSubscription(name string, wants wire.Subscription, hasHungU
 	next := &subscriber{name: name, epoch: rand.Uint64() | 1, wants: wants, hasHungUp: hasHungUp}
 	next.renewed.Store(time.Now().UnixNano())
 	at := slices.IndexFunc(all, func(sub *subscriber) bool { return sub.name == name })
+	var before *wire.ChangeFilter
 	switch {
 	case wants.IsEmpty():
 		if at >= 0 {
@@ -146,7 +153,7 @@ func (f *Feed) acceptSubscription(name string, wants wire.Subscription, hasHungU
 	case at < 0:
 		f.setSubscribers(append(all[:len(all):len(all)], next))
 	case all[at].wants != wants:
-		next.epoch = all[at].epoch
+		next.epoch, before = all[at].epoch, all[at].wants.Filter
 		all = slices.Clone(all)
 		all[at] = next
 		f.setSubscribers(all)
@@ -156,7 +163,7 @@ func (f *Feed) acceptSubscription(name string, wants wire.Subscription, hasHungU
 	}
 	delete(f.reminders, name)
 	next.toldStrict = !f.reads.sloppy()
-	return wire.SubscriptionAck{Number: next.epoch, Strict: next.toldStrict}
+	return wire.SubscriptionAck{Number: next.epoch, Strict: next.toldStrict, Skipped: slices.Collect(maps.Keys(f.stored.inAddedSlots(before, wants.Filter)))}
 }
 
 // expireSubscribers removes the subscribers whose lease has run out.

@@ -161,6 +161,9 @@ func (f *Feed) markDue(name string) {
 // on the feed are fully invalidated if the member may have skipped reports, or has served a
 // sloppy read, whose report may have been dropped as a duplicate.
 func (f *Feed) recordAck(name string, ack wire.SubscriptionAck, round uint64, relied bool) {
+	for _, state := range ack.Skipped {
+		f.inbox.skipped.add(name, state)
+	}
 	f.mu.Lock()
 	p := f.publisher(name)
 	was := p.ack

@@ -64,6 +64,7 @@ type Feed struct {
 	opts     Options
 	inbox    *inbox
 	reads    readLog
+	stored   skipLog       // what this node has stored while some subscriber had a filter
 	gap      chan struct{} // capacity 1; a token means that OnGap is due
 	reminded chan struct{} // capacity 1; a token means that a publisher is due
 
@@ -178,6 +179,6 @@ func (f *Feed) renewSubscription(isHeartbeat bool) {
 		wants = wants.Union(f.recent)
 	}
 	f.sendSubscription(wants, before.Changes, isHeartbeat)
-	f.inbox.filter.Store(wants.Filter)
+	f.inbox.setFilter(wants.Filter)
 	f.subscription.Store(&wants)
 }

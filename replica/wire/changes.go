@@ -5,6 +5,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
@@ -140,7 +141,7 @@ func DecodeReport(body []byte) (n ChangeBatch, err error) {
 // An empty request is a reminder, and is answered with a Subscription.
 //
 //	request  flags 1 (1: of changes, 2: filtered), events; and a filter, if it has one
-//	answer   number 8; and a byte 1 if the node is strict
+//	answer   number 8; and if the node is strict: a byte 1, and (slot, key 8, digest 8)…
 type Subscription struct {
 	Changes bool
 	Events  Events // of these classes
@@ -175,12 +176,24 @@ type SubscriptionAck struct {
 	// recently coordinated either saw all that a majority had stored, or shows in a report as a
 	// WeakRead.
 	Strict bool
+	// Skipped are the node's latest changes in the slots that the request has added to its filter.
+	Skipped []KeyState
+}
+
+// KeyState is the digest of a cell, with a hash of its key.
+type KeyState struct {
+	Slot        uint16
+	Key, Digest uint64
 }
 
 // AppendSubscriptionAck appends the answer to a KindSubscribe request to dst.
 func AppendSubscriptionAck(dst []byte, f SubscriptionAck) []byte {
 	if dst = binary.LittleEndian.AppendUint64(dst, f.Number); f.Strict {
 		dst = append(dst, 1)
+		for _, s := range f.Skipped {
+			dst = binary.LittleEndian.AppendUint64(binary.AppendUvarint(dst, uint64(s.Slot)), s.Key)
+			dst = binary.LittleEndian.AppendUint64(dst, s.Digest)
+		}
 	}
 	return dst
 }
@@ -191,6 +204,9 @@ func DecodeSubscriptionAck(body []byte) (f SubscriptionAck, err error) {
 	f.Number = r.Uint64()
 	if f.Strict = len(r.Rest) > 0; f.Strict {
 		r.Check(r.Byte() == 1)
+	}
+	for len(r.Rest) > 0 && !r.Bad {
+		f.Skipped = append(f.Skipped, KeyState{uint16(r.UpTo(ring.Slots - 1)), r.Uint64(), r.Uint64()})
 	}
 	return f, r.end("subscription acknowledgement")
 }
