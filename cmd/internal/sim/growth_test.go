@@ -53,15 +53,15 @@ var growthCases = []growthCase{
 	{"MSET of two slots", constant, request("MSET {#}0 a other# b", "OK")},
 	{"DEL", withMembers | withData, request("DEL {#}1", "(integer) 1")},
 	{"SET that expires", withMembers | withData, request("SET {#}2 value PX 100", "OK")},
-	{"PUBLISH to one subscriber", withMembers, (*growthRun).measurePublish},
+	{"PUBLISH to one subscriber", constant, (*growthRun).measurePublish},
 	{"DBSIZE", withMembers, request("DBSIZE", "(integer)")},
 	{"an idle node's minute with max-data", constant, (*growthRun).measureIdleWithBound},
 	{"SET with max-data", constant, request("SET {#}0 bounded", "OK")},
 	{"repair after a restart", withPairs | withData, (*growthRun).measureRepair},
 	{"join", withPairs | withData, (*growthRun).measureJoin},
 	{"leave", withPairs | withData, (*growthRun).measureLeave},
-	{"an idle node's minute with caching clients", withMembers, (*growthRun).measureIdleWithTracking},
-	{"SET that no client caches", withMembers, request("SET {#}0 uncached", "OK")},
+	{"an idle node's minute with caching clients", constant, (*growthRun).measureIdleWithTracking},
+	{"SET that no client caches", constant, request("SET {#}0 uncached", "OK")},
 }
 
 const evalIncr = "EVAL return(redis.call('INCR',KEYS[1])) 1 "

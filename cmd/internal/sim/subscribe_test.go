@@ -17,7 +17,7 @@ func (k *tracker) takeMessages() (payloads []string) {
 	return payloads
 }
 
-// A subscriber gets exactly what is published after its confirmation, in order, however late the publisher's
+// A subscriber gets all that is published after its confirmation, in order, however late the publisher's
 // node learns of it. No fault delays more than one confirmation.
 func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 	inCluster(t, threeNodes, func(c *Cluster, _ func(string, ...string) (any, error)) {
