@@ -43,6 +43,8 @@ func lifetimeOf(c *version.Cell, end int64) lifetime {
 	return lifetime{end: end, expiry: max(end, c.KeyEnd()), fieldsExpire: true}
 }
 
+func (l lifetime) expires() bool { return l.end != 0 && l.end != version.Forever }
+
 // summary returns the summary of the one key.
 func (l lifetime) summary() KeySummary {
 	s := KeySummary{Keys: count(l.end != 0), Subexpiry: count(l.fieldsExpire)}
@@ -263,6 +265,9 @@ func (w *Writer) updateKey(n *slotChange, db uint8, before, after lifetime) {
 	k := w.tree.ensureKeys(n.slot, db)
 	if l := w.tree.recount.Load(); l != nil && l.of == k {
 		l.replaceKey(before, after)
+	}
+	if before.expires() || after.expires() {
+		w.tree.updateUpcoming(n.slot, k, before, after)
 	}
 	if after.end > k.last.Load() {
 		k.last.Store(after.end)

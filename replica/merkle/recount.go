@@ -25,10 +25,11 @@ const (
 type recount struct {
 	slot    uint16
 	of      *slotKeys
-	at      int64      // Unix ms: keys that end by then have expired
-	expired KeySummary // the keys that have expired
-	next    int64      // no other key expires before it
-	last    int64      // by then all have expired
+	at      int64         // Unix ms: keys that end by then have expired
+	expired KeySummary    // the keys that have expired
+	next    int64         // no other key expires before it
+	last    int64         // by then all have expired
+	changes [][2]lifetime // before and after each
 }
 
 // replaceKey replaces a key's lifetime.
@@ -37,6 +38,7 @@ func (l *recount) replaceKey(before, after lifetime) {
 		l.expired.sub(before.summary())
 	}
 	l.add(after)
+	l.changes = append(l.changes, [2]lifetime{before, after})
 }
 
 func (l *recount) add(key lifetime) {
@@ -54,8 +56,9 @@ func (l *recount) add(key lifetime) {
 // that another recount is running.
 var errRecountAborted = errors.New("the recount was aborted")
 
-// abortRecount aborts a running recount of a slot. It runs on the slot's lane.
+// abortRecount aborts a running recount of a slot, and discards its upcoming expiries. It runs on the slot's lane.
 func (t *Tree) abortRecount(slot uint16) {
+	t.upcoming[slot] = nil
 	if l := t.recount.Load(); l != nil && l.slot == slot {
 		t.recount.Store(nil)
 	}
@@ -66,6 +69,9 @@ func (k *Maintainer) recountSlot(ctx context.Context, slot uint16, of *slotKeys)
 	since := &recount{slot: slot, of: of, at: k.o.Now(), next: version.Forever}
 	var snapshot *storage.Snapshot
 	err := k.o.InLane(slot, func() (err error) {
+		if k.recountUpcoming(slot, of, since.at) {
+			return nil
+		}
 		if !k.recount.CompareAndSwap(nil, since) {
 			return errRecountAborted
 		}
@@ -74,14 +80,17 @@ func (k *Maintainer) recountSlot(ctx context.Context, slot uint16, of *slotKeys)
 		}
 		return err
 	})
-	if err != nil {
+	if err != nil || snapshot == nil {
 		return err
 	}
+	soon, limit := upcoming{horizon: version.Forever}, k.upcomingLimit(slot)
 	rows := recount{at: since.at, next: version.Forever}
 	from, to := rowkey.DBRows(slot, of.db)
 	failed := snapshot.ScanOutlines(ctx, from, to, func(row, value []byte, damaged error) (bool, error) {
 		if _, cell, err := storage.DecodeRow(row, value, damaged); err == nil {
-			rows.add(lifetimeOf(cell, cell.End()))
+			key := lifetimeOf(cell, cell.End())
+			rows.add(key)
+			soon.replace(lifetime{}, key, since.at, limit)
 		} else {
 			k.o.Damaged(err)
 			rows.last = version.Forever // so that scans do not skip the slot, and meet the damage
@@ -95,6 +104,12 @@ func (k *Maintainer) recountSlot(ctx context.Context, slot uint16, of *slotKeys)
 		}
 		if failed != nil {
 			return failed
+		}
+		for _, c := range since.changes {
+			soon.replace(c[0], c[1], since.at, limit)
+		}
+		if delete(k.upcoming[slot], of.db); len(soon.ends) > 0 {
+			k.setUpcoming(slot, of.db, soon)
 		}
 		rows.expired.add(since.expired)
 		of.setRecount(rows.expired, since.at, min(rows.next, since.next), max(rows.last, since.last))

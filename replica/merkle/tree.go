@@ -18,6 +18,7 @@ type Tree struct {
 	data      dataBytes
 	logs      []*leafLog                                 // by lane
 	otherKeys [storage.Slots]atomic.Pointer[[]*slotKeys] // of the other databases than 0 that have had keys; copy-on-write
+	upcoming  [storage.Slots]map[uint8]*upcoming         // by database
 	recount   atomic.Pointer[recount]                    // the running one. No pointers below, so the garbage collector skips the rest
 	slots     [storage.Slots]slotCounts
 	hash      [storage.Slots][LeavesPerSlot]atomic.Uint64 // not in slots: a write needs one of the 16
