@@ -292,6 +292,7 @@ func (ig *ingester) linkPaused(all []*ingestJob) error {
 		l.group.tree.End(err)
 	}
 	if err == nil {
+		eachRow(ready, func(in *incomingRow) { ig.r.mortal.Invalidate(in.slot) })
 		ig.cells.Add(uint64(cells))
 		lanes[0].counts.writes.Add(uint64(cells))
 	}

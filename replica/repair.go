@@ -130,6 +130,7 @@ func (l *lane) repairRows(ctx context.Context, slot uint16, cells map[string]*ve
 	}
 	r.cache.EvictPrefix(rowkey.AppendSlotStart(nil, slot))
 	r.filters.Invalidate(slot)
+	r.mortal.Invalidate(slot)
 	r.damage.CountRepaired(s.RowsRepaired)
 	l.counts.writes.Add(uint64(s.RowsRepaired)) // wakes anti-entropy's search for changed slots
 	if len(f.Damaged) < damage.MaxRows {        // otherwise some damaged rows were not seen

@@ -20,6 +20,7 @@ import (
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/replica/merkle"
+	"github.com/dynaring/dynaring/replica/mortal"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/scan"
 	"github.com/dynaring/dynaring/replica/serve"
@@ -124,7 +125,7 @@ func New(o Options) *Replica {
 		InLane: inLane, LeafLogBytes: int(leafLogBytes),
 	})
 	r.maintainer, r.Tree, r.tree = maintainer, maintainer.Tree, maintainer.Tree
-	r.Scanner = scan.New(r.Tree, r.collections)
+	r.Scanner, r.mortal = scan.New(r.Tree, r.collections), mortal.New(r)
 	r.server = serve.New(serve.Options{
 		Replica: forPeers{r}, Store: o.Store, Tree: r.Tree, Scanner: r.Scanner, Damage: r.damage, ErrorCode: errorCode,
 		Unconfirmed: &r.Unconfirmed, Pace: o.Pace, Log: o.Logger, Panics: o.Panics, Knobs: &r.Knobs,

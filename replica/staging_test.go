@@ -2,12 +2,12 @@ package replica
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
@@ -112,7 +112,7 @@ func TestLargeMessage(t *testing.T) {
 		t.Errorf("the answer has code %d, and the key is held: %v", a.code, g.inspect(t, k).Hinted)
 	}
 	body := wire.AppendCommitRecord(nil, &wire.CommitRecord{Cells: cells})
-	if keys := wire.MapKeys(peer.KindCommitRecord, body, pin.KeyOf); len(keys) != 1 || keys[0] != pin.KeyOf(k.DB, k.Key) || g.ask(peer.KindCommitRecord, body).code != 0 {
+	if keys := slices.Collect(wire.KeysOf(peer.KindCommitRecord, body)); len(keys) != 1 || string(keys[0].Key) != string(k.Key) || g.ask(peer.KindCommitRecord, body).code != 0 {
 		t.Errorf("the record is refused, or its keys are %v", keys)
 	}
 }

@@ -97,7 +97,7 @@ func (b *InspectBatch) run(g *group, n int) error {
 		pinned = g.r.pins.HasOldPin(pin.KeyOf(k.DB, k.Key), g.uptime)
 	}
 	b.Found[n] = wire.Inspected{
-		Digest: p.cell.Digest(), Dead: isCollectable(p.cell, g.now), Recent: recent,
+		Digest: p.cell.Digest(), Dead: isCollectable(p.cell, g.now), Recent: recent, Confined: !g.r.Escapes.HasEscaped(*k, p.cell),
 		Hinted: hinted || pinned || g.r.puller.isPulling(b.keys[n].Row), // a pull may bring an older copy
 	}
 	return err

@@ -4,16 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/escape"
 	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -60,6 +58,8 @@ const (
 	// barrierValidity is how long one barrier serves for second confirmations. It is far below
 	// SafetyDelay, so the barrier is always later than the first confirmation.
 	barrierValidity = 2 * time.Second
+	// Among more than fewMembers, an escaped candidate waits for the audits, which usually spares asking them all.
+	fewMembers = 8
 )
 
 // Collector drops tombstones and expired versions in the slots whose first owner this node is.
@@ -77,8 +77,9 @@ type Collector struct {
 	expired      *scanner // of freeExpiredValues; nil while no member blocks collection
 	sweeps       sweeps
 	waiting      *waitlist
-	pending      []candidate // found, not confirmed yet
-	lastBarrier  moment      // when the last barrier that succeeded began
+	pending      []candidate              // found, not confirmed yet
+	barriers     map[string]time.Duration // by member: the uptime at which its last barrier began
+	outages      map[string]*outage
 	blockedSince map[string]time.Time
 	refused      refusals
 
@@ -91,7 +92,7 @@ type Status struct {
 	Collected uint64 // cells, since the start
 	Expired   uint64 // how many of those had expired
 	Refused   uint64 // candidates that some member refused
-	Waiting   int    // cells that every member has confirmed once
+	Waiting   int    // cells that have their first confirmation
 	// HeldUp says which members block collection, why and since when; "" if none does.
 	HeldUp string
 }
@@ -138,36 +139,6 @@ func (c *Collector) Run(ctx context.Context) error {
 // roundItem stands for rounds that fail without collecting anything.
 const roundItem = "round"
 
-// blockers is an error that says, by member, why it blocks collection.
-type blockers map[string]error
-
-func (s blockers) Error() string {
-	var out []string
-	for _, name := range slices.Sorted(maps.Keys(s)) {
-		out = append(out, fmt.Sprintf("%s %v", name, s[name]))
-	}
-	return strings.Join(out, "; ")
-}
-
-// Unwrap returns the reasons.
-func (s blockers) Unwrap() (all []error) {
-	for name, err := range s {
-		if errors.Is(err, errUnreachable) {
-			err = stall.Unreachable(name)
-		}
-		all = append(all, err)
-	}
-	return all
-}
-
-// orNil returns s as an error, or nil if s names no member.
-func (s blockers) orNil() error {
-	if len(s) == 0 {
-		return nil
-	}
-	return s
-}
-
 // runRound does what can be done now: the second confirmations that are due, then first
 // confirmations while the waitlist has room.
 func (c *Collector) runRound(ctx context.Context, v *gossip.View) error {
@@ -175,39 +146,29 @@ func (c *Collector) runRound(ctx context.Context, v *gossip.View) error {
 		c.waiting.resetOnRingChange(v.History)
 		c.waiting.twoHops = v.Ring.HasOtherSites()
 		c.scanner.reset()
-		c.pending, c.lastBarrier, c.refused = nil, moment{}, refusals{}
+		c.store.Mortal().SetSlots(collectedBy(v.Ring, c.opts.Self))
+		c.pending, c.refused = nil, refusals{}
+		c.barriers, c.outages = map[string]time.Duration{}, map[string]*outage{}
 		c.sweeps = sweeps{keys: map[pin.Key]bool{}}
 	}
-	down := c.unreachable(v)
-	if down == nil && c.Status().HeldUp == "" && v.Ring.Scope().Suspension == nil || c.opts.Write == nil {
+	c.updateOutages(ctx, v)
+	if len(c.outages) == 0 && c.Status().HeldUp == "" && v.Ring.Scope().Suspension == nil || c.opts.Write == nil {
 		c.expired = nil
 	} else if err := c.freeExpiredValues(ctx, v.Ring); err != nil {
 		return err
 	}
-	if down != nil {
-		// Members that cannot be reached matter only if there is something to collect.
-		if c.waiting.cells == 0 && len(c.pending) == 0 {
-			var err error
-			if c.pending, err = c.findDead(ctx, v.Ring); err != nil {
-				return err
-			}
-		}
-		if c.waiting.cells > 0 || len(c.pending) > 0 {
-			return down
-		}
-		return nil
-	}
 	if err := c.collectDue(ctx, v); err != nil {
 		return err
 	}
-	return cmp.Or(c.confirmNewCandidates(ctx, v), c.runSweeps(ctx, v))
+	return cmp.Or(c.confirmNewCandidates(ctx, v), c.runSweeps(ctx, v), c.blocking())
 }
 
 // findDead returns the candidates for one confirmation, and begins the sweeps of the collections with dead
 // fields that it passes.
 func (c *Collector) findDead(ctx context.Context, r *ring.Ring) ([]candidate, error) {
-	scope := r.Scope()
-	s := search{cells: c.store.Knobs.CollectCells, inSlot: collectedBy(r, c.opts.Self), waiting: c.waiting.slots}
+	scope, collects := r.Scope(), collectedBy(r, c.opts.Self)
+	s := search{cells: c.store.Knobs.CollectCells, waiting: c.waiting.slots}
+	s.inSlot = func(slot uint16) bool { return collects(slot) && !c.awaitsOwner(scope, slot) }
 	if len(scope.Sites) > 1 {
 		s.cells *= remoteBatches
 	}
@@ -226,21 +187,15 @@ func (c *Collector) now() moment {
 	return moment{up: c.store.Uptime(), clock: c.opts.Clock.Now().Millis()}
 }
 
-var errUnreachable = errors.New("cannot be reached")
-
-// unreachable returns the members that are down as blockers, or nil if all are up.
-func (c *Collector) unreachable(v *gossip.View) error {
-	down := blockers{}
-	for _, m := range ring.MembersOf(v.Ring.Scope().Sites) {
-		if m.Name != c.opts.Self && !c.peers.Up(m.Name) {
-			down[m.Name] = errUnreachable
-		}
-	}
-	return down.orNil()
-}
-
 // confirmNewCandidates finds candidates and obtains their first confirmation.
 func (c *Collector) confirmNewCandidates(ctx context.Context, v *gossip.View) error {
+	for {
+		cells := c.waiting.takeParked(c.now(), (escape.Audits+1)*auditPause(v.Ring))
+		if cells == nil {
+			break
+		}
+		c.confirmFirst(ctx, v, c.confirmFirst(ctx, v, cells, owners), everyone)
+	}
 	for c.waiting.hasRoom() {
 		cells := c.pending
 		if c.pending = nil; cells == nil {
@@ -249,13 +204,11 @@ func (c *Collector) confirmNewCandidates(ctx context.Context, v *gossip.View) er
 				return err
 			}
 		}
-		conf, err := c.confirmCandidates(ctx, v, cells)
-		if err != nil {
-			c.pending = cells
-			return err
+		if escaped := c.confirmFirst(ctx, v, cells, owners); len(v.Ring.Everyone()) > fewMembers && !c.opts.Budget().Tight() {
+			c.waiting.park(escaped, c.now())
+		} else {
+			c.confirmFirst(ctx, v, escaped, everyone)
 		}
-		c.waiting.add(slices.Concat(conf.withVerdict(cells, certain), conf.withVerdict(cells, notQuietYet)), c.now())
-		c.recordRefusals(conf, cells)
 		if err := c.opts.Pace.Wait(ctx, askBytes(cells)); err != nil {
 			return err
 		}
@@ -263,27 +216,29 @@ func (c *Collector) confirmNewCandidates(ctx context.Context, v *gossip.View) er
 	return nil
 }
 
+// confirmFirst obtains the first confirmation of candidates, and returns those for which the owners are not enough.
+func (c *Collector) confirmFirst(ctx context.Context, v *gossip.View, cells []candidate, from voters) []candidate {
+	conf := c.confirm(ctx, v, cells, from)
+	c.waiting.add(slices.Concat(conf.withVerdict(certain), conf.withVerdict(notQuietYet)), from, c.now())
+	c.recordRefusals(conf)
+	return conf.withVerdict(escaped)
+}
+
 // collectDue obtains the second confirmation of the candidates that are due, and drops those
 // that are certain.
 func (c *Collector) collectDue(ctx context.Context, v *gossip.View) error {
 	for {
-		cells, ok := c.waiting.due(c.now())
-		if !ok {
+		cells, from := c.waiting.due(c.now())
+		if cells == nil {
 			return nil
 		}
-		if err := c.passBarrier(ctx, v); err != nil {
-			return err
-		}
-		conf, err := c.confirmCandidates(ctx, v, cells)
-		if err != nil {
-			return err
-		}
+		conf := c.confirmAfterBarrier(ctx, v, cells, from)
 		if c.views.View().History != v.History {
 			return nil // the next round starts over
 		}
 		sure, busy := c.waiting.completeOldest(conf, c.now())
 		c.scanner.retryLater(busy, c.store.Uptime())
-		c.recordRefusals(conf, cells)
+		c.recordRefusals(conf)
 		if err := c.dropOnOwners(ctx, v.Ring, sure); err != nil {
 			return err
 		}
@@ -294,10 +249,11 @@ func (c *Collector) collectDue(ctx context.Context, v *gossip.View) error {
 }
 
 // recordRefusals records refused candidates, and schedules another scan of their slots.
-func (c *Collector) recordRefusals(conf confirmation, cells []candidate) {
-	lost := conf.withVerdict(cells, refused)
+func (c *Collector) recordRefusals(conf confirmation) {
+	lost := conf.withVerdict(refused)
 	c.scanner.retryLater(lost, c.store.Uptime())
-	c.refused.record(cells, &conf, c.store.Uptime(), time.Now())
+	c.scanner.pause(conf.withVerdict(blocked), c.store.Uptime())
+	c.refused.record(&conf, c.store.Uptime(), time.Now())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.status.Refused += uint64(len(lost))
@@ -320,17 +276,4 @@ func (c *Collector) updateStatus(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.status.HeldUp, c.status.Waiting = held, c.waiting.cells
-}
-
-// describeBlockers says which members block collection, and since when.
-func (c *Collector) describeBlockers(s blockers) string {
-	maps.DeleteFunc(c.blockedSince, func(name string, _ time.Time) bool { return s[name] == nil })
-	var out []string
-	for _, name := range slices.Sorted(maps.Keys(s)) {
-		if c.blockedSince[name].IsZero() {
-			c.blockedSince[name] = time.Now()
-		}
-		out = append(out, fmt.Sprintf("%s %v (since %s)", name, s[name], c.blockedSince[name].UTC().Format(time.RFC3339)))
-	}
-	return strings.Join(out, "; ")
 }

@@ -5,10 +5,10 @@
 // first owner of a slot runs this protocol (collector.go):
 //
 //  1. Scan its own cells for dead ones, the candidates (scan.go).
-//  2. First confirmation: every owner holds the same dead cell, and no member has a stray copy or
+//  2. First confirmation: every owner holds the same dead cell, and no voter has a stray copy or
 //     a hint of it (protocol.go asks, verdict.go judges).
 //  3. Wait for [SafetyDelay], after which older messages are refused.
-//  4. Barrier: all members have the same ring history, and have synced their logs.
+//  4. Barrier: all voters have the same ring history, and have synced their logs.
 //  5. Second confirmation: as the first, and no such copy has come or gone recently.
 //  6. Every owner drops the cell if it is still unchanged.
 //
@@ -17,6 +17,7 @@
 // That needs a quiet key. The dead fields of a collection are also swept while it is busy (sweep.go), and
 // while a member blocks collection, expired strings shrink to markers (expired_values.go).
 //
-// The package must never drop a cell unless every member of the ring has answered. So a member that
-// is down blocks collection until it returns or is removed.
+// The voters are the key's owners, or all members if the key has escaped: the [Auditor] tracks that. The
+// package must never drop a cell unless all its voters have answered. So a member that is down blocks
+// those cells until it returns or is removed, and no others (blockers.go).
 package tombstone

@@ -10,7 +10,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// While a member is away or has no room at all, nothing is collected. This file meanwhile frees the values of expired strings,
+// While a member is away or has no room at all, its slots are not collected. This file meanwhile frees the values of expired strings,
 // with ordinary writes, so that only a marker stays and is sent to that member. If the member has extended
 // an expiry, it has the value too ([version.Cell.FreeValues]).
 

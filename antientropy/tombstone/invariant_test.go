@@ -247,7 +247,7 @@ func TestCollectionWaitsForRelayedWrites(t *testing.T) {
 func TestCollectionWaitsForTheClock(t *testing.T) {
 	c := newWaitlist()
 	cells := []candidate{{Key: wire.Key{Key: []byte("k")}, Digest: 7}}
-	c.add(cells, moment{up: time.Minute, clock: 1000})
+	c.add(cells, owners, moment{up: time.Minute, clock: 1000})
 	late := time.Minute + SafetyDelay
 	for _, at := range []struct {
 		moment
@@ -257,8 +257,8 @@ func TestCollectionWaitsForTheClock(t *testing.T) {
 		{moment{late, 999 + SafetyDelay.Milliseconds()}, false},
 		{moment{late, 1000 + SafetyDelay.Milliseconds()}, true},
 	} {
-		if _, ok := c.due(at.moment); ok != at.ok {
-			t.Errorf("at %v: due %v", at.moment, ok)
+		if due, _ := c.due(at.moment); (due != nil) != at.ok {
+			t.Errorf("at %v: due %v", at.moment, due)
 		}
 	}
 }
@@ -267,9 +267,10 @@ func TestCollectionWaitsForTheClock(t *testing.T) {
 // steady collection).
 func TestBusyCandidateFreesItsSlot(t *testing.T) {
 	c := newWaitlist()
-	c.add([]candidate{{Key: wire.Key{Slot: modelSlot, Key: []byte("k")}}}, moment{})
+	cells := []candidate{{Key: wire.Key{Slot: modelSlot, Key: []byte("k")}}}
+	c.add(cells, owners, moment{})
 	for _, waits := range []int{1, 0} {
-		sure, busy := c.completeOldest(confirmation{verdicts: []verdict{notQuietYet}}, moment{})
+		sure, busy := c.completeOldest(confirmation{cells: cells, tallies: []tally{{worst: notQuietYet}}}, moment{})
 		if len(sure) != 0 || len(busy) != 1-waits || c.slots[modelSlot] != waits {
 			t.Fatalf("%d are sure and %d busy; %d wait, want %d", len(sure), len(busy), c.slots[modelSlot], waits)
 		}

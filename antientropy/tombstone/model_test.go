@@ -266,10 +266,13 @@ func (w *model) inspect(n *modelNode) {
 	if len(w.asked) < len(w.nodes) {
 		return
 	}
-	conf := newConfirmation(w.ring, w.cells, w.asked)
+	conf := newConfirmation(w.ring.Scope(), w.cells, everyone)
+	for name, a := range w.asked {
+		conf.add(0, name, a[0])
+	}
 	w.asked = nil
 	if !w.again {
-		w.state.add(slices.Concat(conf.withVerdict(w.cells, certain), conf.withVerdict(w.cells, notQuietYet)), w.moment())
+		w.state.add(slices.Concat(conf.withVerdict(certain), conf.withVerdict(notQuietYet)), everyone, w.moment())
 		return
 	}
 	sure, _ := w.state.completeOldest(conf, w.moment())
@@ -288,7 +291,7 @@ func (w *model) collect() {
 	if !n.up || w.asked != nil {
 		return
 	}
-	if cells, ok := w.state.due(w.moment()); ok {
+	if cells, _ := w.state.due(w.moment()); cells != nil {
 		w.cells, w.again, w.asked = cells, true, map[string][]wire.Inspected{}
 		return
 	}

@@ -20,37 +20,13 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
-// askAll sends a request to all members of the ring's scope concurrently. For this node it calls local
-// instead.
-func (c *Collector) askAll(ctx context.Context, v *gossip.View, kind uint8, body []byte, local func() error, take func(node string, body []byte) error) error {
-	var members []string
-	for _, m := range ring.MembersOf(v.Ring.Scope().Sites) {
-		members = append(members, m.Name)
-	}
-	failed := forEachNode(slices.Values(members), func(node string) error {
-		if node == c.opts.Self {
-			return local()
-		}
-		answer, _, err := peer.Ask(ctx, c.peers, node, kind, body, callLimit)
-		if err != nil {
-			return errNoAnswer(err)
-		}
-		return take(node, answer)
-	})
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	return failed
-}
-
 // errNoAnswer returns a failed call's error without the member's name.
 func errNoAnswer(err error) error {
 	return fmt.Errorf("does not answer: %w", cmp.Or(errors.Unwrap(err), err))
 }
 
-// forEachNode calls do for all nodes concurrently. It returns nil, or the nodes that failed as
-// blockers.
-func forEachNode(nodes iter.Seq[string], do func(node string) error) error {
+// forEachNode calls do for all nodes concurrently. It returns those that failed.
+func forEachNode(nodes iter.Seq[string], do func(node string) error) blockers {
 	failed := blockers{}
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -64,21 +40,58 @@ func forEachNode(nodes iter.Seq[string], do func(node string) error) error {
 		})
 	}
 	all.Wait()
-	return failed.orNil()
+	return failed
 }
 
-// confirmCandidates asks all members what they hold of the cells, and returns the resulting confirmation.
-// Several batches are in flight at once.
-func (c *Collector) confirmCandidates(ctx context.Context, v *gossip.View, cells []candidate) (confirmation, error) {
-	all := confirmation{make([]verdict, len(cells)), make([]refusal, len(cells))}
-	err := c.inBatches(cells, func(at int, batch []candidate) error {
-		found, err := c.inspect(ctx, v, batch)
-		conf := newConfirmation(v.Ring, batch, found)
-		copy(all.verdicts[at:], conf.verdicts)
-		copy(all.refusals[at:], conf.refusals)
-		return err
+// assign returns, by member, the positions of the cells that it has to confirm, unless these are blocked.
+func (c *Collector) assign(scope ring.Scope, cells []candidate, from voters) map[string][]int {
+	byMember, votersOf := map[string][]int{}, from.in(scope)
+	for i := range cells {
+		if slot := cells[i].Key.Slot; !c.isBlocked(slot, votersOf(slot)) {
+			for _, name := range votersOf(slot) {
+				byMember[name] = append(byMember[name], i)
+			}
+		}
+	}
+	return byMember
+}
+
+// confirm asks the voters what they hold of the cells. Several batches are in flight at once.
+func (c *Collector) confirm(ctx context.Context, v *gossip.View, cells []candidate, from voters) confirmation {
+	scope, began := v.Ring.Scope(), c.store.Uptime()
+	conf, byMember := newConfirmation(scope, cells, from), c.assign(scope, cells, from)
+	var mu sync.Mutex
+	failed := forEachNode(maps.Keys(byMember), func(name string) error {
+		asked := make([]candidate, len(byMember[name]))
+		for n, i := range byMember[name] {
+			asked[n] = cells[i]
+		}
+		return c.inBatches(asked, func(at int, batch []candidate) error {
+			answers, err := c.inspectAt(ctx, name, batch)
+			if err != nil {
+				return err
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			for n, a := range answers {
+				conf.add(byMember[name][at+n], name, a)
+			}
+			return nil
+		})
 	})
-	return all, err
+	c.setAside(failed, began)
+	for name := range failed {
+		for _, i := range byMember[name] {
+			c.outages[name].slots[cells[i].Key.Slot] = true
+		}
+	}
+	return conf
+}
+
+// confirmAfterBarrier is confirm, once the voters have passed the barrier.
+func (c *Collector) confirmAfterBarrier(ctx context.Context, v *gossip.View, cells []candidate, from voters) confirmation {
+	c.passBarrier(ctx, v, slices.Collect(maps.Keys(c.assign(v.Ring.Scope(), cells, from))))
+	return c.confirm(ctx, v, cells, from)
 }
 
 // inBatches calls do for each batch of cells concurrently, with the index of its first cell.
@@ -91,63 +104,68 @@ func (c *Collector) inBatches(cells []candidate, do func(at int, batch []candida
 	return batches.Wait()
 }
 
-// inspect returns, by member, what it holds of each cell.
-func (c *Collector) inspect(ctx context.Context, v *gossip.View, cells []candidate) (map[string][]wire.Inspected, error) {
-	var mu sync.Mutex
-	found := map[string][]wire.Inspected{}
-	keep := func(node string, answers []wire.Inspected) {
-		mu.Lock()
-		defer mu.Unlock()
-		found[node] = answers
-	}
-	err := c.askAll(ctx, v, peer.KindInspect, wire.AppendQueries(nil, cells), func() error {
+// inspectAt returns what a member holds of each cell.
+func (c *Collector) inspectAt(ctx context.Context, member string, cells []candidate) ([]wire.Inspected, error) {
+	if member == c.opts.Self {
 		done := make(chan error, 1)
 		b := &replica.InspectBatch{Queries: cells, Done: func(err error) { done <- err }}
 		c.store.Inspect(b)
 		err := <-done
-		keep(c.opts.Self, b.Found)
-		return err
-	}, func(node string, body []byte) error {
-		answers, err := wire.DecodeInspected(body, len(cells))
-		keep(node, answers)
-		return err
-	})
-	return found, err
+		return b.Found, err
+	}
+	body, _, err := peer.Ask(ctx, c.peers, member, peer.KindInspect, wire.AppendQueries(nil, cells), callLimit)
+	if err != nil {
+		return nil, errNoAnswer(err)
+	}
+	return wire.DecodeInspected(body, len(cells))
 }
 
 // errHistory: a member has another ring history than this node.
 var errHistory = errors.New("knows another history of the ring")
 
-// passBarrier runs the barrier, unless the last one is still valid.
-func (c *Collector) passBarrier(ctx context.Context, v *gossip.View) (err error) {
-	if now := c.now(); c.lastBarrier == (moment{}) || now.up-c.lastBarrier.up > barrierValidity {
-		if err = c.runBarrier(ctx, v); err == nil {
-			c.lastBarrier = now
+// passBarrier runs the barrier with those of some members whose last one is no longer valid. It sets aside
+// and returns the ones that fail.
+func (c *Collector) passBarrier(ctx context.Context, v *gossip.View, members []string) blockers {
+	now := c.store.Uptime()
+	members = slices.DeleteFunc(slices.Clone(members), func(name string) bool {
+		return c.barriers[name] != 0 && now-c.barriers[name] <= barrierValidity
+	})
+	failed := forEachNode(slices.Values(members), func(name string) error { return c.runBarrier(ctx, v, name) })
+	for _, name := range members {
+		if failed[name] == nil {
+			c.barriers[name] = now
 		}
 	}
-	return err
+	c.setAside(failed, now)
+	return failed
 }
 
-// runBarrier makes sure that all members have the same ring history, so that no member is left out,
-// and that they have synced their logs.
-func (c *Collector) runBarrier(ctx context.Context, v *gossip.View) error {
-	nothing := func() error { return nil }
-	err := c.askAll(ctx, v, peer.KindHistory, nil, nothing, func(_ string, body []byte) error {
-		if len(body) != 8 || binary.LittleEndian.Uint64(body) != v.History.Digest() {
-			return errHistory
-		}
-		return nil
-	})
-	if err != nil {
-		return err
+// runBarrier makes sure that a member has the same ring history, so that no voter is left out, and that
+// it has synced its log.
+func (c *Collector) runBarrier(ctx context.Context, v *gossip.View, member string) error {
+	if member == c.opts.Self {
+		return c.store.Sync()
 	}
-	return c.askAll(ctx, v, peer.KindProbe, wire.ProbeSynced, c.store.Sync, func(string, []byte) error { return nil })
+	body, _, err := peer.Ask(ctx, c.peers, member, peer.KindHistory, nil, callLimit)
+	if err != nil {
+		return errNoAnswer(err)
+	}
+	if len(body) != 8 || binary.LittleEndian.Uint64(body) != v.History.Digest() {
+		return errHistory
+	}
+	if _, _, err := peer.Ask(ctx, c.peers, member, peer.KindProbe, wire.ProbeSynced, callLimit); err != nil {
+		return errNoAnswer(err)
+	}
+	return nil
 }
 
 // dropOnOwners has every owner, this node included, drop the cells whose verdict is certain. If
 // an owner keeps such a cell, anti-entropy restores it on the other owners, and a later scan
 // finds it again.
 func (c *Collector) dropOnOwners(ctx context.Context, r *ring.Ring, cells []candidate) error {
+	if len(cells) == 0 {
+		return nil
+	}
 	byOwner, scope := map[string][]candidate{}, r.Scope()
 	slots := make([]uint16, len(cells))
 	for i, cell := range cells {
@@ -162,9 +180,12 @@ func (c *Collector) dropOnOwners(ctx context.Context, r *ring.Ring, cells []cand
 		}
 		return nil
 	})
-	if c.job.RecordSlots(slots, failed) != nil {
+	if c.job.RecordSlots(slots, failed.orNil()) != nil {
 		c.scanner.retryLater(cells, c.store.Uptime())
 		return failed
+	}
+	if len(c.outages) > 0 { // the progress of these slots must not hide the stall of others
+		return nil
 	}
 	return c.job.Record(roundItem, ctx.Err())
 }

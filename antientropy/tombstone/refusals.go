@@ -21,7 +21,6 @@ const (
 	hasStray  reason = "holds %s that it is to give back"
 	hasOther  reason = "does not hold the same as others of %s"
 	notDead   reason = "does not take %s for dead yet"
-	notKnown  reason = "has said nothing of %s"
 	noRefusal reason = ""
 )
 
@@ -42,18 +41,18 @@ type slotRefusals struct {
 }
 
 // record stores the refusals of a confirmation. They replace earlier ones for the same slots.
-func (s *refusals) record(cells []candidate, conf *confirmation, at time.Duration, now time.Time) {
+func (s *refusals) record(conf *confirmation, at time.Duration, now time.Time) {
 	if s.slots == nil {
 		s.slots, s.since = map[uint16]slotRefusals{}, map[refusal]time.Time{}
 	}
-	for i := range cells {
-		delete(s.slots, cells[i].Key.Slot)
+	for i := range conf.cells {
+		delete(s.slots, conf.cells[i].Key.Slot)
 	}
-	for i, v := range conf.verdicts {
-		if v != refused {
+	for i, t := range conf.tallies {
+		if t.verdict() != refused {
 			continue
 		}
-		slot, why := cells[i].Key.Slot, conf.refusals[i]
+		slot, why := conf.cells[i].Key.Slot, t.refusal
 		of, ok := s.slots[slot]
 		if !ok {
 			of = slotRefusals{at: at, cells: map[refusal]int{}}

@@ -20,13 +20,13 @@ func TestRefusals(t *testing.T) {
 		return out
 	}
 	take := func(at time.Duration, slots []candidate, why ...refusal) {
-		c := confirmation{verdicts: make([]verdict, len(slots)), refusals: why}
+		c := confirmation{cells: slots, tallies: make([]tally, len(slots))}
 		for i, w := range why {
-			if w.why == noRefusal {
-				c.verdicts[i] = certain
+			if c.tallies[i] = (tally{worst: refused, refusal: w}); w.why == noRefusal {
+				c.tallies[i].worst = certain
 			}
 		}
-		s.record(slots, &c, at, begun.Add(at))
+		s.record(&c, at, begun.Add(at))
 	}
 	want := func(at time.Duration, text string) {
 		t.Helper()

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/merkle"
+	"github.com/dynaring/dynaring/replica/mortal"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage"
@@ -34,7 +35,7 @@ const (
 	maxExpiryWait = 10 * time.Minute
 )
 
-// scanner finds dead cells in the local replica. It cycles through all slots,
+// scanner finds dead cells in the local replica, with its index of them. It cycles through all slots,
 // and skips those in which nothing can have died since the last scan.
 type scanner struct {
 	store   *replica.Replica
@@ -43,9 +44,9 @@ type scanner struct {
 	budget  func() storage.Budget
 	job     stall.Job
 
-	slots [ring.Slots]scanTimes
-	at    uint16 // the scan resumes in this slot, behind the row after
-	after []byte
+	slots  [ring.Slots]scanTimes
+	at     uint16         // the scan resumes in this slot
+	cursor *mortal.Cursor // nil: at its beginning
 }
 
 // scanTimes holds when a slot was last scanned, and when to scan it again even if it does not
@@ -53,6 +54,7 @@ type scanner struct {
 type scanTimes struct {
 	last, next time.Duration
 	tries      uint8 // refusals since it changed
+	paused     bool  // until next, changes do not count
 }
 
 // backOff schedules another scan of a slot in which a candidate was refused.
@@ -73,6 +75,16 @@ func (f *scanner) retryLater(cells []candidate, now time.Duration) {
 	}
 }
 
+// pause is retryLater for candidates that may pile up, so that not every write finds them all again.
+func (f *scanner) pause(cells []candidate, now time.Duration) {
+	for i := range cells {
+		if slot := cells[i].Key.Slot; !f.slots[slot].paused {
+			f.slots[slot].paused, f.slots[slot].next = true, 0
+			f.backOff(slot, now)
+		}
+	}
+}
+
 // isOutdated reports whether a confirmation that was made at the time then, for cells of a
 // slot, is out of date: the slot has been scanned since, or none of its cells can be dead.
 func (f *scanner) isOutdated(slot uint16, then time.Duration) bool {
@@ -80,7 +92,7 @@ func (f *scanner) isOutdated(slot uint16, then time.Duration) bool {
 }
 
 // reset makes every slot due for a scan.
-func (f *scanner) reset() { f.slots, f.after = [ring.Slots]scanTimes{}, nil }
+func (f *scanner) reset() { f.slots, f.cursor = [ring.Slots]scanTimes{}, nil }
 
 // scanBy schedules a scan no later than then.
 func (l *scanTimes) scanBy(then time.Duration) {
@@ -96,7 +108,7 @@ func (l *scanTimes) due(s merkle.SlotState, now time.Duration, when scanSchedule
 	}
 	changed := l.last == 0 || s.Changed >= l.last
 	quiet := s.Changed == 0 || now-s.Changed >= scanQuiet || now-l.last >= when.patience
-	return changed && quiet || l.next != 0 && now >= l.next
+	return changed && quiet && !l.paused || l.next != 0 && now >= l.next
 }
 
 // collectedBy returns whether a node collects a slot's cells: it is the first owner, the slot is in its site's
@@ -136,7 +148,7 @@ func (f *scanner) find(ctx context.Context, s search) ([]candidate, error) {
 			continue
 		}
 		slot := f.at
-		l, goesOn := &f.slots[slot], len(f.after) > 0
+		l, goesOn := &f.slots[slot], f.cursor != nil
 		if !goesOn && (!l.due(f.store.Slot(slot), now, when) || s.waiting[slot] > 0) || !s.inSlot(slot) {
 			f.nextSlot()
 			continue
@@ -145,10 +157,10 @@ func (f *scanner) find(ctx context.Context, s search) ([]candidate, error) {
 			return found, nil // before the slot counts as scanned
 		}
 		if !goesOn {
-			if f.store.Slot(slot).Changed >= l.last {
+			if f.store.Slot(slot).Changed >= l.last && !l.paused {
 				l.tries = 0
 			}
-			l.last, l.next = now, 0
+			l.last, l.next, l.paused, f.cursor = now, 0, false, f.store.Mortal().Dead(slot, f.deadBy())
 		}
 		for more := true; more; {
 			if full() {
@@ -156,14 +168,14 @@ func (f *scanner) find(ctx context.Context, s search) ([]candidate, error) {
 			}
 			page, err := f.readPage(ctx, s, min(f.store.Knobs.CollectPageCells, s.cells-len(found)), now)
 			if err != nil {
-				f.after = nil
+				f.cursor = nil
 				f.backOff(slot, now)
 				f.retryLater(found, f.store.Uptime())
 				return nil, fmt.Errorf("looking for dead cells: %w", f.job.Record(slot, err))
 			}
 			read += pageCost + page.cells
 			found, bytes = append(found, page.dead...), bytes+askBytes(page.dead)
-			f.after, more = page.next, len(page.next) > 0
+			more = page.more
 			if err := f.limiter.Wait(ctx, page.bytes); err != nil {
 				return nil, err
 			}
@@ -175,15 +187,15 @@ func (f *scanner) find(ctx context.Context, s search) ([]candidate, error) {
 	return found, nil
 }
 
-func (f *scanner) nextSlot() { f.at, f.after = (f.at+1)%ring.Slots, nil }
+func (f *scanner) nextSlot() { f.at, f.cursor = (f.at+1)%ring.Slots, nil }
 
 // skipBlock skips a whole block of slots if the scan is at the start of one in which nothing
 // can die.
 func (f *scanner) skipBlock() bool {
-	if f.at%merkle.BlockSlots != 0 || len(f.after) > 0 {
+	if f.at%merkle.BlockSlots != 0 || f.cursor != nil {
 		return false
 	}
-	if _, mortal := f.store.MayHold(f.at, f.at); mortal {
+	if _, collectable := f.store.MayHold(f.at, f.at); collectable {
 		return false
 	}
 	f.at = (f.at + merkle.BlockSlots) % ring.Slots
@@ -194,45 +206,23 @@ func (f *scanner) skipBlock() bool {
 type scannedPage struct {
 	dead  []candidate
 	cells int
-	bytes int    // about how many were read, without the values
-	next  []byte // the last row, if the slot has more
+	bytes int // about how many were read, without the values
+	more  bool
 }
 
 // readPage reads up to limit cells from where the scan is. It schedules a scan of the slot for when
 // the next of its live cells expires.
 func (f *scanner) readPage(ctx context.Context, s search, limit int, now time.Duration) (page scannedPage, err error) {
 	wall := f.deadBy()
-	page.next, err = f.store.VisitSlot(ctx, f.at, f.after, limit, func(key wire.Key, c *version.Cell) {
+	page.more, err = f.cursor.Visit(ctx, limit, func(key wire.Key, c *version.Cell) {
 		page.cells, page.bytes = page.cells+1, page.bytes+len(key.Key)+merkle.KeyOverhead
 		if s.wants(key, c, wall) {
 			key.Key = slices.Clone(key.Key)
 			page.dead = append(page.dead, candidate{Key: key, Digest: c.Digest()})
-		} else if at := expiryOf(c); at > wall {
-			in := max(time.Duration(at-wall)*time.Millisecond, time.Second)
-			f.slots[f.at].scanBy(now + min(in, maxExpiryWait))
 		}
 	})
+	if next := f.cursor.Next; next != version.Forever {
+		f.slots[f.at].scanBy(now + max(time.Duration(min(next-wall, maxExpiryWait.Milliseconds()))*time.Millisecond, time.Second))
+	}
 	return page, err
-}
-
-// expiryOf returns the Unix ms at which all of the cell's versions have expired, 0 if one of
-// them never expires.
-func expiryOf(c *version.Cell) (at int64) {
-	if c.Collection != nil || len(c.Contributions) > 0 && len(c.Versions) <= 1 {
-		if at = c.End(); at == version.Forever {
-			at = 0
-		}
-		return at
-	}
-	for i := range c.Versions {
-		v := &c.Versions[i]
-		if v.Flags&version.Tombstone != 0 {
-			continue
-		}
-		if v.Expiry == 0 {
-			return 0
-		}
-		at = max(at, v.Expiry)
-	}
-	return at
 }

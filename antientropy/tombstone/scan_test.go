@@ -82,7 +82,7 @@ func TestRefusedSlotsBackOff(t *testing.T) {
 	}
 }
 
-func TestExpiryOf(t *testing.T) {
+func TestWhenCellsDie(t *testing.T) {
 	clock, floor := hlc.NewClock(nil), uint64(0)
 	write := func(w version.Write) *version.Cell { // concurrent with all earlier writes
 		mint := version.Mint{Actor: vclock.Actor{ID: 101}, Floor: floor, Time: clock.Now(), Now: clock.WallMillis(), ClockMax: 10}
@@ -103,14 +103,11 @@ func TestExpiryOf(t *testing.T) {
 		"one expiry":         {one, 5000},
 		"the later of two":   {two, 7000},
 		"beside a tombstone": {celltest.Merge(one, write(version.Write{Tombstone: true})), 5000},
-		"beside what stays":  {celltest.Merge(one, write(version.Write{Value: []byte("v")})), 0},
-		"tombstones alone":   {write(version.Write{Tombstone: true}), 0},
-		"nothing":            {nil, 0},
+		"beside what stays":  {celltest.Merge(one, write(version.Write{Value: []byte("v")})), version.Forever},
+		"tombstones alone":   {write(version.Write{Tombstone: true}), version.LongAgo},
+		"nothing":            {nil, version.Forever},
 	} {
-		if c.cell == nil {
-			c.cell = &version.Cell{}
-		}
-		if got := expiryOf(c.cell); got != c.want {
+		if got := c.cell.WholeDeadFrom(); got != c.want {
 			t.Errorf("%s: dies at %d, want %d", name, got, c.want)
 		}
 	}

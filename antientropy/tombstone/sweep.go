@@ -79,16 +79,17 @@ func (c *Collector) runSweeps(ctx context.Context, v *gossip.View) error {
 			break
 		}
 		c.scanner.retryLater(queriesOf(due), c.store.Uptime()) // whatever becomes of them
-		due, err = c.confirmStable(ctx, v, due)
-		s.confirmed = append(s.confirmed, due...)
+		s.confirmed = append(s.confirmed, c.readHeads(ctx, v.Ring, c.confirmStable(ctx, v, due, owners))...)
 	}
 	for err == nil && len(s.found) > 0 {
 		some := s.found[:min(len(s.found), sweepKeys)]
-		if err = c.readHeads(ctx, v.Ring, some); err == nil {
-			for _, one := range some {
-				s.waiting = append(s.waiting, &sweep{key: one.key, stable: version.CommonHistory(one.heads), since: c.now()})
-			}
-			s.found = s.found[len(some):]
+		s.found = s.found[len(some):]
+		for _, one := range some {
+			delete(s.keys, pin.KeyOf(one.key.DB, one.key.Key))
+		}
+		for _, one := range c.readHeads(ctx, v.Ring, some) {
+			s.keys[pin.KeyOf(one.key.DB, one.key.Key)] = true
+			s.waiting = append(s.waiting, &sweep{key: one.key, stable: version.CommonHistory(one.heads), since: c.now()})
 		}
 	}
 	return err
@@ -102,34 +103,29 @@ func queriesOf(all []*sweep) []wire.Query {
 	return queries
 }
 
-// confirmStable takes steps 2 and 3, and returns the keys that have passed.
-func (c *Collector) confirmStable(ctx context.Context, v *gossip.View, due []*sweep) (passed []*sweep, err error) {
-	if err := c.passBarrier(ctx, v); err != nil {
-		return nil, err
-	}
-	found, err := c.inspect(ctx, v, queriesOf(due))
-	if err != nil {
-		return nil, err
-	}
-	scope := v.Ring.Scope()
-	for i, s := range due {
-		owners, hasCopy := scope.Owners(s.key.Slot), false
-		for member, answers := range found {
-			hasCopy = hasCopy || answers[i].Hinted || answers[i].Digest != 0 && !slices.Contains(owners, member)
-		}
-		if !hasCopy {
-			passed = append(passed, s)
+// confirmStable takes step 2, and returns the keys that have passed.
+func (c *Collector) confirmStable(ctx context.Context, v *gossip.View, due []*sweep, from voters) (passed []*sweep) {
+	var again []*sweep
+	for i, t := range c.confirmAfterBarrier(ctx, v, queriesOf(due), from).tallies {
+		switch t.verdict() {
+		case certain:
+			passed = append(passed, due[i])
+		case escaped:
+			again = append(again, due[i])
 		}
 	}
-	if err := c.readHeads(ctx, v.Ring, passed); err != nil {
-		return nil, err
+	if len(again) > 0 {
+		passed = append(passed, c.confirmStable(ctx, v, again, everyone)...)
 	}
-	return passed, nil
+	return passed
 }
 
-// readHeads gives each sweep the stripped cells of all its key's owners, in all sites.
-func (c *Collector) readHeads(ctx context.Context, r *ring.Ring, all []*sweep) error {
+// readHeads gives each sweep the stripped cells of all its key's owners, in all sites. It returns those
+// whose owners have answered.
+func (c *Collector) readHeads(ctx context.Context, r *ring.Ring, all []*sweep) []*sweep {
 	byOwner, scope := map[string][]*sweep{}, r.Scope()
+	isBlocked := func(s *sweep) bool { return c.isBlocked(s.key.Slot, scope.Owners(s.key.Slot)) }
+	all = slices.DeleteFunc(all, isBlocked)
 	for _, s := range all {
 		s.heads = nil
 		for _, owner := range scope.Owners(s.key.Slot) {
@@ -137,7 +133,8 @@ func (c *Collector) readHeads(ctx context.Context, r *ring.Ring, all []*sweep) e
 		}
 	}
 	var mu sync.Mutex
-	return forEachNode(maps.Keys(byOwner), func(owner string) error {
+	began := c.store.Uptime()
+	failed := forEachNode(maps.Keys(byOwner), func(owner string) error {
 		for left := byOwner[owner]; len(left) > 0; {
 			heads, err := c.readHeadsAt(ctx, owner, left)
 			if err != nil {
@@ -151,6 +148,8 @@ func (c *Collector) readHeads(ctx context.Context, r *ring.Ring, all []*sweep) e
 		}
 		return nil
 	})
+	c.setAside(failed, began)
+	return slices.DeleteFunc(all, isBlocked)
 }
 
 // readHeadsAt returns an owner's stripped cells of at least the first key.

@@ -1,12 +1,11 @@
 package route
 
 import (
-	"encoding/binary"
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
@@ -67,51 +66,29 @@ func (rt *Router) AppendProxied(dst []string, origin string, nodes []string) []s
 }
 
 // CallProxied is Peers.Call with origin as a proxy.
-//
-//	request  bytes node, kind 1, left, body
-//
-// left is for how many µs after it was sent the proxy may still send the request on. It keeps
-// cells from being sent once they are too old (invariant: no resurrection).
 func (rt *Router) CallProxied(origin, to string, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
-	out := codec.AppendBytes(make([]byte, 0, len(to)+len(body)+16), []byte(to))
-	out = binary.AppendUvarint(append(out, kind), uint64(max(0, time.Until(deadline).Microseconds())))
-	rt.peers.Call(origin, peer.Foreground, peer.KindProxy, append(out, body...), deadline, done)
-}
-
-// proxyRequest is a decoded peer.KindProxy request.
-type proxyRequest struct {
-	to   string
-	kind uint8
-	left time.Duration
-	body []byte
-}
-
-func decodeProxy(b []byte) (r proxyRequest, ok bool) {
-	d := codec.Read(b)
-	r.to, r.kind = string(d.Bytes()), d.Byte()
-	r.left = time.Duration(min(d.Uint(), uint64(MaxTimeLeft.Microseconds()))) * time.Microsecond
-	r.body = d.Rest
-	return r, !d.Bad && (r.kind == peer.KindRead || r.kind == peer.KindApply)
+	request := wire.Proxied{To: to, Kind: kind, Left: time.Until(deadline), Body: body}
+	rt.peers.Call(origin, peer.Foreground, peer.KindProxy, request.Encode(), deadline, done)
 }
 
 // ServeProxy sends the request in a peer.KindProxy message to its target, and returns the answer.
 // It never blocks.
 func (rt *Router) ServeProxy(body []byte, sent hlc.Timestamp, from Answerer) {
 	now := time.Now() // before Age: if this process is paused in between, the request counts as too old
-	r, ok := decodeProxy(body)
+	r, ok := wire.DecodeProxy(body)
 	switch {
 	case !ok:
 		from.Fail(peer.CodeMalformed, "a request to be proxied cannot be read")
 		return
-	case r.to == rt.opts.Self || !rt.peers.Up(r.to):
-		from.Fail(peer.CodeNoAnswer, r.to+" cannot be reached from here either")
+	case r.To == rt.opts.Self || !rt.peers.Up(r.To):
+		from.Fail(peer.CodeNoAnswer, r.To+" cannot be reached from here either")
 		return
 	case rt.proxying.Add(1) > maxProxied:
 		rt.proxying.Add(-1)
 		from.Fail(peer.CodeNoAnswer, "this node passes on too many requests already")
 		return
 	}
-	rt.peers.Call(r.to, peer.Foreground, r.kind, r.body, now.Add(r.left-rt.replica.MessageAge(sent)), func(reply peer.Reply) {
+	rt.peers.Call(r.To, peer.Foreground, r.Kind, r.Body, now.Add(min(r.Left, MaxTimeLeft)-rt.replica.MessageAge(sent)), func(reply peer.Reply) {
 		rt.proxying.Add(-1)
 		switch err := reply.Err.(type) {
 		case nil:
@@ -119,7 +96,7 @@ func (rt *Router) ServeProxy(body []byte, sent hlc.Timestamp, from Answerer) {
 		case *peer.RemoteError:
 			from.Fail(err.Code, err.Text)
 		default:
-			from.Fail(peer.CodeNoAnswer, r.to+": "+err.Error())
+			from.Fail(peer.CodeNoAnswer, r.To+": "+err.Error())
 		}
 	})
 }

@@ -6,15 +6,6 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
-func FuzzDecodeProxy(f *testing.F) {
-	f.Add([]byte("\x02n2\x01\x05"))
-	f.Fuzz(func(t *testing.T, body []byte) {
-		if r, ok := decodeProxy(body); ok && (r.left < 0 || len(r.body) > len(body)) {
-			t.Errorf("%+v", r)
-		}
-	})
-}
-
 // reachable are peers that are all up, and must not be called.
 type reachable struct{ Peers }
 

@@ -1,6 +1,8 @@
 package pin
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -168,4 +170,24 @@ func (t *Table) HasOldPin(k Key, now time.Duration) bool {
 	defer s.mu.Unlock()
 	c := s.counts[k].add(0, now)
 	return now < 2*QuietPeriod && c.all > 0 || c.all > c.young[0]+c.young[1]
+}
+
+// All returns the keys that are pinned.
+func (t *Table) All() (keys []Key) {
+	for i := range Key(shards) {
+		s := t.lockShard(i)
+		keys = slices.AppendSeq(keys, maps.Keys(s.counts))
+		s.mu.Unlock()
+	}
+	return keys
+}
+
+// LastTouch returns the time of the latest touch of any key.
+func (t *Table) LastTouch() (last time.Duration) {
+	for i := range Key(shards) {
+		s := t.lockShard(i)
+		last = max(last, s.current.last)
+		s.mu.Unlock()
+	}
+	return last
 }

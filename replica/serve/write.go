@@ -18,7 +18,9 @@ import (
 func (s *Server) serveWrite(kind uint8, body []byte, sent hlc.Timestamp, reply Reply) {
 	var keys []pin.Key
 	if len(body) >= s.o.Knobs.OffloadBytes {
-		keys = wire.MapKeys(kind, body, pin.KeyOf)
+		for k := range wire.KeysOf(kind, body) {
+			keys = append(keys, pin.KeyOf(k.DB, k.Key))
+		}
 		reply.to = unpinning{reply.to, s.o.Replica.PinKeys(keys)}
 	}
 	switch {

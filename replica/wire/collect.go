@@ -16,6 +16,7 @@ const (
 	flagDead = 1 << iota
 	flagHinted
 	flagRecent
+	flagConfined
 
 	minInspectedBytes = 1 + 8
 )
@@ -28,6 +29,8 @@ type Inspected struct {
 	// Recent means that within the last MaxMessageAge + OpLifetime such a copy or a stray may have
 	// come or gone, or this replica was started.
 	Recent bool
+	// Confined means that this replica knows of no copy beyond the owners. It needs peer.VersionAudit.
+	Confined bool
 }
 
 // AppendQueries appends a KindInspect or KindCollect request to dst. KindCollect drops only cells
@@ -46,7 +49,7 @@ func DecodeQueries(body []byte) ([]Query, error) {
 // AppendInspected appends the answer to a KindInspect request to dst.
 func AppendInspected(dst []byte, found []Inspected) []byte {
 	return appendList(dst, found, func(dst []byte, f *Inspected) []byte {
-		flags := flagIf(f.Dead, flagDead) | flagIf(f.Hinted, flagHinted) | flagIf(f.Recent, flagRecent)
+		flags := flagIf(f.Dead, flagDead) | flagIf(f.Hinted, flagHinted) | flagIf(f.Recent, flagRecent) | flagIf(f.Confined, flagConfined)
 		return appendHash(append(dst, flags), &f.Digest)
 	})
 }
@@ -56,8 +59,11 @@ func DecodeInspected(body []byte, n int) ([]Inspected, error) {
 	r := reader{Reader: codec.Read(body)}
 	found := list(&r, minInspectedBytes, func() Inspected {
 		flags := r.Byte()
-		r.Check(flags&^(flagDead|flagHinted|flagRecent) == 0)
-		return Inspected{Digest: r.Uint64(), Dead: flags&flagDead != 0, Hinted: flags&flagHinted != 0, Recent: flags&flagRecent != 0}
+		r.Check(flags&^(flagDead|flagHinted|flagRecent|flagConfined) == 0)
+		return Inspected{
+			Digest: r.Uint64(), Dead: flags&flagDead != 0, Hinted: flags&flagHinted != 0,
+			Recent: flags&flagRecent != 0, Confined: flags&flagConfined != 0,
+		}
 	})
 	r.Check(len(found) == n)
 	return found, r.end("cells that were inspected")

@@ -7,6 +7,7 @@ package peer
 // What version 8 introduced.
 const (
 	VersionHealth     Version = 8 // usage and readiness in KindHealth, the latter instead of KindHeartbeat, and idle connections that take turns at pings
+	VersionAudit      Version = 8 // KindAudit, and the flag of a confined key in the answer to KindInspect
 	VersionShards     Version = 8 // replica ports in the slot table, and the broadcast of a node that stops
 	VersionDelegation Version = 8 // KindDelegate
 	VersionLeafLog    Version = 8 // KindLeafHistory and KindHolds

@@ -108,6 +108,9 @@ type Options struct {
 	// CheckReply is called when the reply to a request is ready. If it fails, the caller gets the error
 	// instead. It must not block. nil: all replies are sent.
 	CheckReply func(*Request) error
+	// Observe is called with each request to or from a peer, before it is sent or served. It must not block,
+	// and may be nil.
+	Observe func(peer string, kind uint8, body []byte)
 
 	MaxFrame    int // bytes of one message; 0: MaxFrame. The same on every node.
 	MaxQueued   int // bytes of small frames waiting to be written to one connection; 0: 64 MiB

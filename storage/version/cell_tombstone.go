@@ -1,11 +1,34 @@
 package version
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
 	"github.com/dynaring/dynaring/storage/version/hlc"
 )
+
+// DeadFrom is WholeDeadFrom, or a time long past if some fields are dead at the Unix time now, in ms.
+func (c *Cell) DeadFrom(now int64) int64 {
+	if c.IsCollection() && c.MayHaveDeadFields() && c.hasDeadFields(now) {
+		return LongAgo
+	}
+	return c.WholeDeadFrom()
+}
+
+// WholeDeadFrom returns the Unix time in ms from which all of the cell's siblings are dead, or Forever.
+func (c *Cell) WholeDeadFrom() int64 {
+	if c == nil {
+		return Forever
+	}
+	at := max(c.End(), LongAgo)
+	for i := 0; c.Collection == nil && len(c.Versions) > 1 && i < len(c.Versions); i++ {
+		if v := &c.Versions[i]; v.Flags&Tombstone == 0 {
+			at = max(at, cmp.Or(v.Expiry, Forever))
+		}
+	}
+	return at
+}
 
 // MayHaveDeadFields reports whether some fields of the collection may be dead, or may die,
 // while others live.
@@ -21,7 +44,11 @@ func (c *Collection) MayHaveDeadFields() bool {
 // ms: the whole cell is a tombstone or has expired, or it has removed counters, or fields that
 // are hidden because the key has since expired or changed its type.
 func (c *Cell) HasDead(now int64) bool {
-	return !c.hasSiblings(now) || c.Collection != nil && (c.dead > 0 || slices.ContainsFunc(c.kinds, func(k kindCount) bool {
+	return !c.hasSiblings(now) || c.hasDeadFields(now)
+}
+
+func (c *Cell) hasDeadFields(now int64) bool {
+	return c.Collection != nil && (c.dead > 0 || slices.ContainsFunc(c.kinds, func(k kindCount) bool {
 		before := c.hiddenBefore(k.kind, now)
 		if c.IsHead() && before == c.earliestBegin() { // a sweep does not raise a head's oldest timestamp
 			return k.fields > k.visible

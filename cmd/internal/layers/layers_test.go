@@ -118,7 +118,7 @@ var lines = [][]string{
 	{"replica"},
 	{"replica/serve"},
 	{"replica/scan"},
-	{"replica/collection"},
+	{"replica/collection", "replica/escape", "replica/mortal"},
 	{
 		"replica/bigkeys", "replica/changefeed", "replica/damage", "replica/disktime", "replica/expiring", "replica/hint",
 		"replica/pin",

@@ -45,6 +45,7 @@ type Workers struct {
 	Handoff        *antientropy.Handoff
 	Strays         *antientropy.Strays
 	Collector      *tombstone.Collector
+	Auditor        *tombstone.Auditor
 	Decommission   *antientropy.Decommission
 }
 
@@ -77,10 +78,11 @@ func New(o Options) *Workers {
 	b.Strays = antientropy.NewStrays(antientropy.StraysOptions{
 		Self: self, Pace: b.Pacer, Stalls: b.Stalls, MaxRequestTime: settle, SyncReceivers: probe,
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
+	b.Auditor = tombstone.NewAuditor(self, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Collector = tombstone.NewCollector(tombstone.Options{
 		Self: self, Clock: o.Clock, Pace: b.Pacer, Stalls: b.Stalls, Budget: o.Store.Budget,
 		Write: o.Coordinator.FreeSpace, CanStore: func(member string) bool { return o.Coordinator.Health(member) > route.Degraded },
-	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
+	}, o.Replica, &o.Mesh.Peers, b.Auditor)
 	b.Decommission = antientropy.NewDecommission(antientropy.DecommissionOptions{
 		Self: self, Clock: o.Clock, Logger: o.Logger.With("part", "members"), Clients: o.Clients,
 		Snapshots: o.Coordinator.Snapshots, Stalls: b.Stalls,
@@ -102,7 +104,7 @@ func probeDisk(ctx context.Context, store *storage.Store) {
 func (b *Workers) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, run := range []func(context.Context) error{
-		b.Pacer.Run, b.Exchange.Run, b.Rebalancer.Run, b.Handoff.Run, b.Strays.Run, b.Collector.Run, b.Scrubber.Run,
+		b.Pacer.Run, b.Exchange.Run, b.Rebalancer.Run, b.Handoff.Run, b.Strays.Run, b.Collector.Run, b.Auditor.Run, b.Scrubber.Run,
 		b.DamageRepairer.Run, b.Decommission.Run, b.Stalls.Run,
 	} {
 		g.Go(func() error { return run(ctx) })

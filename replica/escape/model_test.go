@@ -1,0 +1,235 @@
+package escape
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dynaring/dynaring/replica/pin"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
+)
+
+var (
+	key   = wire.Key{Slot: 7, Key: []byte("k")}
+	other = wire.Key{Slot: 8, Key: []byte("other")}
+)
+
+// model follows the copies of one version. The owners may be in one site or in several: an audit covers all.
+type model struct {
+	t     *testing.T
+	rand  *rand.Rand
+	now   time.Duration
+	nodes []*node
+}
+
+type node struct {
+	actor   uint64
+	side    int // of a network partition; a node that is down has a side of its own
+	owns    bool
+	cell    bool // at a node that does not own the key, a hint or a stray
+	record  bool
+	arrives func() // stores what is in flight to it
+	tracker *Tracker
+	contact map[uint64]time.Duration
+}
+
+func newModel(t *testing.T, seed uint64) *model {
+	w := &model{t: t, rand: rand.New(rand.NewPCG(seed, 0)), now: time.Hour}
+	for i := range uint64(5) {
+		w.nodes = append(w.nodes, &node{actor: i + 1, owns: i < 2})
+	}
+	for _, n := range w.nodes {
+		w.restart(n)
+	}
+	return w
+}
+
+func (w *model) any() *node { return w.nodes[w.rand.IntN(len(w.nodes))] }
+
+func (w *model) restart(n *node) {
+	n.tracker, n.contact, n.arrives = new(Tracker), map[uint64]time.Duration{}, nil
+	for _, m := range w.nodes {
+		n.contact[m.actor] = w.now
+	}
+	w.setMembers(n, true)
+}
+
+func (w *model) setMembers(n *node, moved bool) {
+	var actors []uint64
+	var unknown []uint16
+	for _, m := range w.nodes {
+		actors = append(actors, m.actor)
+	}
+	if moved && n.cell {
+		unknown = []uint16{key.Slot}
+	}
+	n.tracker.SetMembers(actors, unknown)
+}
+
+// observe is what a node does with each message. It goes by the slot, because filters are slow to merge.
+func (w *model) observe(n, peer *node) {
+	if n.contact[peer.actor] = w.now; !peer.owns {
+		n.tracker.Add([]uint16{key.Slot})
+	}
+}
+
+// send passes a copy on. The sender drops its own only once the receiver has stored that, and only a
+// commit record gives way to a copy at a node that does not own the key.
+func (w *model) send(from, to *node) {
+	if from == to || from.side != to.side || !from.cell && !from.record {
+		return
+	}
+	w.observe(from, to)
+	asRecord := !to.owns && (from.owns || from.record) && w.rand.IntN(2) == 0
+	store := func() {
+		w.observe(to, from)
+		to.cell, to.record = to.cell || !asRecord, to.record || asRecord
+	}
+	if w.rand.IntN(3) == 0 {
+		to.arrives = store
+		return
+	}
+	if store(); !asRecord && w.rand.IntN(4) > 0 {
+		from.cell, from.record = from.cell && (from.owns || !to.owns), false
+	}
+}
+
+// move gives the key another owner, which gets what the old ones have. The one that it replaces may be down.
+func (w *model) move(from, to *node) {
+	if !from.owns || to.owns {
+		return
+	}
+	to.cell = to.cell || w.isKnown()
+	from.owns, to.owns = false, true
+	for _, n := range w.nodes {
+		w.setMembers(n, true)
+	}
+}
+
+func (w *model) isKnown() bool {
+	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.owns && n.cell })
+}
+
+// audit has each owner audit the members. It calls meanwhile between their answers.
+func (w *model) audit(meanwhile func()) {
+	for _, by := range w.nodes {
+		if !by.owns {
+			continue
+		}
+		began, reports := w.now, map[uint64]Report{}
+		for _, at := range w.rand.Perm(len(w.nodes)) {
+			if meanwhile(); w.nodes[at].side == by.side {
+				reports[w.nodes[at].actor] = w.report(w.nodes[at])
+			}
+		}
+		by.tracker.Audit(reports, began, w.now)
+	}
+	for _, n := range w.nodes {
+		if n.arrives != nil {
+			n.arrives()
+			n.arrives = nil
+		}
+	}
+	w.now += pin.QuietPeriod
+}
+
+func (w *model) report(n *node) Report {
+	r := Report{Idle: map[uint64]time.Duration{}}
+	if n.record || n.cell && !n.owns {
+		r.Slots = []uint16{key.Slot}
+	}
+	for actor, last := range n.contact {
+		r.Idle[actor] = w.now - last
+	}
+	r, err := DecodeReport(r.Encode())
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return r
+}
+
+func (w *model) hasEscaped(k wire.Key) bool {
+	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.owns && n.tracker.HasEscaped(k, nil) })
+}
+
+func (w *model) step() {
+	switch n, dice := w.any(), w.rand.IntN(100); {
+	case dice < 15:
+		n.side = w.rand.IntN(3)
+	case dice < 25:
+		n.side = 0
+	case dice < 28:
+		w.restart(n)
+	case dice < 32:
+		w.move(n, w.any())
+	case dice < 34 && !n.owns:
+		w.nodes = slices.DeleteFunc(w.nodes, func(m *node) bool { return m == n })
+		for _, m := range w.nodes {
+			w.setMembers(m, false)
+		}
+	case dice < 75:
+		w.send(n, w.any())
+	case dice < 85:
+		w.audit(func() { w.send(w.any(), w.any()) })
+	default:
+		for range 1 + w.rand.IntN(Audits+1) {
+			w.audit(func() {})
+		}
+	}
+}
+
+// While a version that an owner knows is stored at another node, its key has escaped: whoever writes it,
+// and through partitions, restarts, moves and removals. Once the copies are gone, it has not.
+func TestEveryCopyIsTracked(t *testing.T) {
+	copies := 0
+	for seed := range uint64(500) {
+		w := newModel(t, seed)
+		for step := range 70 {
+			if n := w.any(); step == 15 {
+				n.record = !n.owns && seed%2 == 0
+				n.cell = !n.record
+			}
+			w.step()
+			if w.isKnown() && slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.owns && (n.cell || n.record) }) {
+				if copies++; !w.hasEscaped(key) {
+					t.Fatalf("seed %d, step %d: no owner knows of a copy", seed, step)
+				}
+			}
+			if w.hasEscaped(other) {
+				t.Fatalf("seed %d, step %d: a key has escaped that never left its owners", seed, step)
+			}
+		}
+		for _, n := range w.nodes {
+			n.side, n.cell, n.record, n.arrives = 0, n.owns, false, nil
+		}
+		for range Audits + 1 {
+			w.audit(func() {})
+		}
+		if w.hasEscaped(key) {
+			t.Fatalf("seed %d: the key has still escaped, although no copy is left", seed)
+		}
+	}
+	if copies == 0 {
+		t.Error("there was no copy: the test shows nothing")
+	}
+}
+
+// A member that is down holds up the keys of its last moments and those that it has written, and no others.
+func TestAbsentMemberIsChargedOnce(t *testing.T) {
+	w := newModel(t, 1)
+	tracker, down := w.nodes[0].tracker, w.nodes[4]
+	down.side = 1
+	for _, k := range []wire.Key{key, other} {
+		tracker.Add(nil, pin.KeyOf(k.DB, k.Key))
+		for range 2 * Audits {
+			w.audit(func() {})
+		}
+	}
+	written := &version.Cell{Versions: []version.Version{{Dot: vclock.Dot{Actor: vclock.Actor{ID: down.actor}, Counter: 1}}}}
+	if early, late, own := w.hasEscaped(key), w.hasEscaped(other), tracker.HasEscaped(other, written); !early || late || !own {
+		t.Errorf("the earlier key has escaped: %v; the later one: %v; with the member's write: %v", early, late, own)
+	}
+}
