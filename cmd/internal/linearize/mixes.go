@@ -38,7 +38,7 @@ const (
 	inspectA        = "GET a; TTL a; HVALS a; LRANGE a 0 -1"
 	inspectBoth     = inspectA + "; GET b; TTL b; HVALS b; LRANGE b 0 -1"
 
-	hashSteps   = "HSET a $m $v, EVAL HSET a $m $v, HDEL a $m, HINCRBY a n 1, HSET a n $n, HGET a $m, HMGET a m0 m1 n, HLEN a, HVALS a"
+	hashSteps   = "HSET a $m $v, HSET a m0 $v m1 $v, EVAL HSET a $m $v, HDEL a $m, HINCRBY a n 1, HSET a n $n, HGET a $m, HMGET a m0 m1 n, HLEN a, HVALS a"
 	listSteps   = "RPUSH a $v, LPUSH a $v, EVAL RPUSH a $v, LPOP a, LTRIM a 1 -1, LLEN a, LRANGE a 0 -1"
 	setSteps    = "SADD a $m, SADD a $m $v, SREM a $m, SPOP a, EVAL SREM a m0 & SADD a m1, SISMEMBER a $m, SCARD a, SMEMBERS a"
 	zsetSteps   = "ZADD a $n $m, EVAL ZADD a $n $v, ZINCRBY a 1 $m, ZREM a $m, ZPOPMIN a, ZSCORE a $m, ZCARD a, ZRANGE a 0 -1"
