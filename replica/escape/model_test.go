@@ -23,6 +23,7 @@ type model struct {
 	rand  *rand.Rand
 	now   time.Duration
 	nodes []*node
+	calm  bool // no restarts and changes of the ring, which charge all members and so hide other faults
 }
 
 type node struct {
@@ -37,7 +38,7 @@ type node struct {
 }
 
 func newModel(t *testing.T, seed uint64) *model {
-	w := &model{t: t, rand: rand.New(rand.NewPCG(seed, 0)), now: time.Hour}
+	w := &model{t: t, rand: rand.New(rand.NewPCG(seed, 0)), now: time.Hour, calm: seed%3 > 0}
 	for i := range uint64(5) {
 		w.nodes = append(w.nodes, &node{actor: i + 1, owns: i < 2})
 	}
@@ -48,6 +49,14 @@ func newModel(t *testing.T, seed uint64) *model {
 }
 
 func (w *model) any() *node { return w.nodes[w.rand.IntN(len(w.nodes))] }
+
+// holder returns a node with a copy, if it finds one.
+func (w *model) holder() (n *node) {
+	for tries := 0; tries < 10 && (n == nil || !n.cell && !n.record); tries++ {
+		n = w.any()
+	}
+	return n
+}
 
 func (w *model) restart(n *node) {
 	n.tracker, n.contact, n.arrives = new(Tracker), map[uint64]time.Duration{}, nil
@@ -80,6 +89,9 @@ func (w *model) observe(n, peer *node) {
 // commit record gives way to a copy at a node that does not own the key.
 func (w *model) send(from, to *node) {
 	if from == to || from.side != to.side || !from.cell && !from.record {
+		return
+	}
+	if from.owns && w.rand.IntN(10) > 0 { // seldom, or the key would always have escaped anew
 		return
 	}
 	w.observe(from, to)
@@ -161,6 +173,7 @@ func (w *model) step() {
 		n.side = w.rand.IntN(3)
 	case dice < 25:
 		n.side = 0
+	case dice < 34 && w.calm:
 	case dice < 28:
 		w.restart(n)
 	case dice < 32:
@@ -171,7 +184,7 @@ func (w *model) step() {
 			w.setMembers(m, false)
 		}
 	case dice < 75:
-		w.send(n, w.any())
+		w.send(w.holder(), w.any())
 	case dice < 85:
 		w.audit(func() { w.send(w.any(), w.any()) })
 	default:
@@ -185,7 +198,7 @@ func (w *model) step() {
 // and through partitions, restarts, moves and removals. Once the copies are gone, it has not.
 func TestEveryCopyIsTracked(t *testing.T) {
 	copies := 0
-	for seed := range uint64(500) {
+	for seed := range uint64(3000) {
 		w := newModel(t, seed)
 		for step := range 70 {
 			if n := w.any(); step == 15 {

@@ -183,7 +183,8 @@ func (t *Table) All() (keys []Key) {
 }
 
 // LastTouch returns the time of the latest touch of any key.
-func (t *Table) LastTouch() (last time.Duration) {
+func (t *Table) LastTouch() time.Duration {
+	last := time.Duration(t.allTouched.Load())
 	for i := range Key(shards) {
 		s := t.lockShard(i)
 		last = max(last, s.current.last)

@@ -22,7 +22,7 @@ const (
 )
 
 // routineKinds are sent every few seconds whatever happens, like pings. They would blur a short measurement.
-var routineKinds = []uint8{peer.KindClock, peer.KindBackups}
+var routineKinds = []uint8{peer.KindClock, peer.KindBackups, peer.KindAudit}
 
 type traffic struct{ frames, bytes atomic.Int64 }
 
