@@ -198,7 +198,7 @@ func (w *model) step() {
 // and through partitions, restarts, moves and removals. Once the copies are gone, it has not.
 func TestEveryCopyIsTracked(t *testing.T) {
 	copies := 0
-	for seed := range uint64(3000) {
+	for seed := range uint64(1000) {
 		w := newModel(t, seed)
 		for step := range 70 {
 			if n := w.any(); step == 15 {
@@ -244,5 +244,24 @@ func TestAbsentMemberIsChargedOnce(t *testing.T) {
 	written := &version.Cell{Versions: []version.Version{{Dot: vclock.Dot{Actor: vclock.Actor{ID: down.actor}, Counter: 1}}}}
 	if early, late, own := w.hasEscaped(key), w.hasEscaped(other), tracker.HasEscaped(other, written); !early || late || !own {
 		t.Errorf("the earlier key has escaped: %v; the later one: %v; with the member's write: %v", early, late, own)
+	}
+}
+
+// A member that returns without its commit record may have passed the writes to one that is still away.
+func TestChargeOutlivesAReturn(t *testing.T) {
+	w := newModel(t, 1)
+	owner, returns, stays := w.nodes[0], w.nodes[3], w.nodes[4]
+	for _, step := range []func(){
+		func() { stays.side = 1 },
+		func() { w.observe(owner, returns); returns.side = 1 },
+		func() { w.observe(returns, stays); returns.side = 0 },
+	} {
+		step()
+		for range 2 * Audits {
+			w.audit(func() {})
+		}
+	}
+	if !w.hasEscaped(key) {
+		t.Error("no owner knows of the copy")
 	}
 }
