@@ -29,7 +29,7 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 		}
 	}
 	if o != nil {
-		if kc.Cell.IsCollection() && len(p.cell.Bytes()) > g.r.Knobs.HintBytes {
+		if len(p.cell.Bytes()) > g.r.Knobs.HintBytes && (kc.Cell.IsCollection() || addsThirdSibling(p.cell, cell)) {
 			return g.merge(nil, g.r.cache.Key((*hint.Owner)(nil).AppendRow(nil, &kc.Key)), kc)
 		}
 		p.owner = o
@@ -50,13 +50,22 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 		merged = g.withoutExpiredValue(merged).State()
 	}
 	switch {
-	case merged == mine:
+	case merged == mine, mine.IsSiblingOutline() && merged.Digest() == mine.Digest():
 		return merged, nil
 	case o == nil && collection.NeedsFieldRows(merged, g.r.Knobs.SplitBytes) || isHead:
 		return merged, g.writeMerged(key, kc.Key.Slot, mine, kc.Cell, merged)
+	case o == nil:
+		if merged, err = g.storedForm(p, merged); err != nil {
+			return nil, err
+		}
 	}
 	g.write(p, merged)
 	return merged, nil
+}
+
+// addsThirdSibling reports whether a write adds a sibling to a hint that has some already.
+func addsThirdSibling(hint *version.Cell, write version.Mergeable) bool {
+	return len(hint.Versions) > 1 && len(hint.Summarize().Merge(write.Summarize()).Versions) > len(hint.Versions)
 }
 
 // mergeOwnWrite merges a delta that this node has minted for u's key, and raises the row's

@@ -61,9 +61,16 @@ func (p *pending) highestCounter(a vclock.Actor) uint64 {
 func (r *Reader) writeRow(b *storage.Batch, p *pending) {
 	row := p.key.Row
 	mayHaveTwo := rowkey.IsCell(row)
-	switch {
+	switch siblings, kept := r.writeSiblings(b, p); {
 	case p.cell == nil:
 		b.Delete(row)
+	case siblings.Cell() != nil:
+		p.cell = siblings.WithoutValues().Cell() // for the cache
+		if b.SetCell(row, p.cell.Bytes(), p.highWater); kept > 0 {
+			b.Replaces(row, rowBytes(row, p.stored)-kept)
+			b.Resizes(row, rowBytes(row, p.stored), rowBytes(row, p.cell))
+			return
+		}
 	case !mayHaveTwo || !p.cell.IsExcerpt() && !r.isLong(p.cell):
 		b.SetCell(row, p.cell.Bytes(), p.highWater)
 	case p.cell.IsExcerpt() || r.storesValue(p):
@@ -76,7 +83,7 @@ func (r *Reader) writeRow(b *storage.Batch, p *pending) {
 		b.SetValue(row, p.cell.Versions[0].Value)
 		mayHaveTwo = false // the old value is overwritten
 	}
-	if mayHaveTwo && (p.lost || r.isLong(p.stored)) {
+	if mayHaveTwo && r.isLong(p.stored) {
 		b.DeleteValue(row)
 	}
 	p.countGarbage(b)

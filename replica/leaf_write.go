@@ -12,7 +12,7 @@ import (
 // baseOf returns the base of a write that this node coordinates, before the write changes p. It is nil
 // if other replicas are likely to have the row cached.
 func (g *group) baseOf(p *pending) *wire.Base {
-	if !g.missesCache || g.isTxn || p.dirty || p.stored == nil || p.stored.Collection != nil || g.r.Knobs.NoLeafWrites {
+	if !g.missesCache || g.isTxn || p.dirty || p.stored == nil || p.stored.Collection != nil || p.stored.IsSiblingOutline() || g.r.Knobs.NoLeafWrites {
 		return nil
 	}
 	// The tree does not show the group's writes yet, so it matches the stored cell.

@@ -136,7 +136,7 @@ func (u *Update) isBulk(c *version.Cell) bool {
 func (t *txnGroup) loadKey(k *txnKey, slot uint16) (*pending, error) {
 	g := t.group
 	_, p := g.findPending(k.row)
-	if p != nil && p.cell.IsExcerpt() { // an earlier step has changed the expiry of a pinned string
+	if p != nil && p.cell.IsExcerpt() { // an earlier step has given a pinned string an expiry or a sibling
 		first, err := collection.ReadCell(k.pin.snapshot, k.row.Row)
 		if err == nil {
 			err = g.addValue(p, first)

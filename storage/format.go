@@ -37,8 +37,11 @@ const (
 	// a change of weight. An older program would ignore these events, and compute another ring.
 	FormatCancelledLeaves = 7
 
+	// FormatSiblingRows is the first format in which the values of siblings may have rows of their own (long_strings.go).
+	FormatSiblingRows = 8
+
 	// Format is the newest format, which new directories have.
-	Format = 7
+	Format = 8
 
 	adviceOlder = "replace one node after the other: move its directory away, start it with an empty one, under its name and with --join, " +
 		"and wait until DCLUSTER SETTLED says 1; or start the version of dynaring that wrote it"

@@ -68,7 +68,7 @@ var storedConstants = map[string]*regexp.Regexp{
 	"replica/merkle":             regexp.MustCompile(`^leavesFormat `),
 	"resp/acl/users":             regexp.MustCompile(`^withHistory `),
 	"ring/paxos":                 regexp.MustCompile(`^formatRow `),
-	"storage/version":            regexp.MustCompile(`^(format[A-Z]|bareRenewal |freed |hasRenewed |runMark |sweepable )`),
+	"storage/version":            regexp.MustCompile(`^(format[A-Z]|bareRenewal |freed |hasRenewed |runMark |sweepable |omitsValues |maxInlineBytes )`),
 	"coordinator/command/stream": regexp.MustCompile(`^[a-z]\w*Name `),
 }
 

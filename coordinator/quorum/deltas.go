@@ -36,6 +36,9 @@ func (b *batch) collectDeltas() (bytes int) {
 			b.q.recent.add(u.Next)
 		}
 		bytes += len(u.Next.Bytes()) + u.Delta.NumFields()*fieldCost
+		if u.Next.IsSiblingOutline() { // an owner may have yet to give the siblings their rows
+			bytes += u.Next.OmittedBytes()
+		}
 	}
 	byKey := func(a, b delta) int { return cmp.Compare(a.key, b.key) }
 	if !slices.IsSortedFunc(b.deltas, byKey) {

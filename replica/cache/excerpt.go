@@ -38,7 +38,7 @@ func (c *Cache) pageKey(k Key, page int) Key {
 // cached.
 func (c *Cache) Excerpt(k Key, wanted version.ByteRange) (_ version.Excerpt, ok bool) {
 	outline, ok := c.Outline(k)
-	if !ok {
+	if !ok || outline.IsSiblingOutline() {
 		return version.Excerpt{}, false
 	}
 	_, length := outline.Extent()
@@ -66,7 +66,7 @@ func (c *Cache) Excerpt(k Key, wanted version.ByteRange) (_ version.Excerpt, ok 
 // wanted ones.
 func (c *Cache) FillPages(k Key, cell *version.Cell, wanted version.ByteRange) {
 	outline, ok := c.Outline(k)
-	if !ok || outline.Digest() != cell.Digest() {
+	if !ok || outline.IsSiblingOutline() || outline.Digest() != cell.Digest() {
 		return
 	}
 	value, budget := cell.Versions[0].Value, int(c.shards[0].limit)*len(c.shards)/maxPagedShare

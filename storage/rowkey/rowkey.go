@@ -15,6 +15,7 @@ import (
 //
 //	'c' slot(2, big endian) key"   → a cell, its high-water mark, checksum
 //	'c' slot(2) key" 0x00          → the value of a long string (storage/long_strings.go)
+//	'c' slot(2) key" 0x00 dot …    → the value of a sibling (the same file)
 //	'e' …                          → a field of a large collection, see KindField
 //	'f' slot(2, big endian)        → the slot's floor (8, big endian)
 //	'h' owner' slot(2) key"        → a hint, checksum

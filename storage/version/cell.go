@@ -65,6 +65,14 @@ func (c *Cell) Context() Context {
 	return x
 }
 
+// VersionOf returns the cell's version with a dot, or nil.
+func (c *Cell) VersionOf(d vclock.Dot) *Version {
+	if c == nil {
+		return nil
+	}
+	return findVersion(c.Versions, d)
+}
+
 // Highest returns a's highest counter in the cell's clocks, or 0.
 func (c *Cell) Highest(a vclock.Actor) uint64 {
 	if c == nil {

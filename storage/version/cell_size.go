@@ -25,7 +25,7 @@ const counterBytes = 8
 func (c *Cell) DataBytes() int {
 	n := 0
 	for i := range c.Versions {
-		n += max(len(c.Versions[i].Value), int(c.Versions[i].length)) // an excerpt counts as its whole string
+		n += c.Versions[i].valueLen()
 	}
 	if len(c.Contributions) > 0 {
 		n += counterBytes

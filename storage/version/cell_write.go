@@ -19,7 +19,7 @@ type Write struct {
 // Put writes a value or a tombstone under a new dot. It returns the new cell, the delta that
 // carries the write to other replicas, and the dot. It fails with [ErrTooManySiblings].
 //
-// c is whole, or a head unless [Head.NeedsAll], or an outline if w has no context.
+// c is whole, or a head unless [Head.NeedsAll], or an outline unless [Excerpt.PutNeedsValue].
 func (c *Cell) Put(m Mint, w Write) (next *Cell, delta Mergeable, dot vclock.Dot, err error) {
 	var seen Context
 	if w.Context != nil {

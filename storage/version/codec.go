@@ -32,6 +32,9 @@ const (
 	offsetMeta   = offsetLength + 4
 )
 
+// omitsValues is added to the format of an outline of siblings. A value of over maxInlineBytes has only its length there.
+const omitsValues = 1 << 7
+
 // These are set only in the encoding of a version's flags.
 const (
 	hasRenewed Flags = 1 << 6
@@ -117,8 +120,14 @@ func IsHead(encoded []byte) bool {
 	return len(encoded) > 0 && (encoded[0] == formatHead || encoded[0] == formatCounted || encoded[0] == formatExpiring)
 }
 
-// IsOutline reports whether an encoding ends right after the length of its first value.
+// IsSiblingOutline reports whether an encoded cell is an outline of siblings.
+func IsSiblingOutline(b []byte) bool { return len(b) > 0 && b[0]&omitsValues != 0 }
+
+// IsOutline reports whether an encoding ends right after the length of its first value, or is an outline of siblings.
 func IsOutline(b []byte) bool {
+	if IsSiblingOutline(b) {
+		return true
+	}
 	if len(b) < offsetMeta || b[0] != formatCell && b[0] != formatLongClock {
 		return false
 	}

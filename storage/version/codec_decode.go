@@ -18,7 +18,10 @@ func DecodeCell(b []byte) (*Cell, error) { return decodeCell(b, nil) }
 
 // DecodeStored is DecodeCell for a key's row, which may hold an outline.
 func DecodeStored(b []byte) (*Cell, error) {
-	if IsOutline(b) {
+	switch {
+	case IsSiblingOutline(b):
+		return decodeSiblingOutline(b)
+	case IsOutline(b):
 		return DecodeOutline(b)
 	}
 	return DecodeCell(b)
@@ -33,7 +36,7 @@ type CellBuffer struct {
 // Decode is [DecodeStored]. The cell, and merges with it, are valid only until the next call.
 func (buf *CellBuffer) Decode(b []byte) (*Cell, error) {
 	if IsOutline(b) {
-		return DecodeOutline(b)
+		return DecodeStored(b)
 	}
 	buf.cell = singleCell{}
 	return decodeCell(b, buf)
@@ -170,4 +173,38 @@ func DecodeOutline(b []byte) (*Cell, error) {
 	}
 	c.enc, c.Versions[0].Value, c.Versions[0].length = b, nil, uint32(prefix-1)
 	return c, nil
+}
+
+// decodeSiblingOutline decodes the metadata as those of a cell without values, and adds what the outline has of these.
+func decodeSiblingOutline(b []byte) (*Cell, error) {
+	if len(b) < offsetMeta {
+		return nil, fmt.Errorf("%w: an outline of %d bytes", ErrCorrupt, len(b))
+	}
+	end := int(min(offsetMeta+int64(binary.LittleEndian.Uint32(b[offsetLength:])), int64(len(b))))
+	d, n := decoder{Reader: codec.Read(b[end:])}, 0
+	for ; len(d.Rest) > 0 && !d.Bad; n++ {
+		d.valueOrLength()
+	}
+	bare := slices.Concat(b[:end], make([]byte, n))
+	bare[0] &^= omitsValues
+	c, err := DecodeCell(bare)
+	if err == nil && !d.Bad && c.Collection == nil && n > 1 {
+		c.enc, d.Rest = b, b[end:]
+		for i := range c.Versions {
+			c.Versions[i].Value, c.Versions[i].length = d.valueOrLength()
+		}
+		if c.OmittedBytes() > 0 {
+			return c, nil
+		}
+	}
+	return nil, fmt.Errorf("%w: not an outline of siblings", ErrCorrupt)
+}
+
+// valueOrLength reads a value in an outline of siblings, or its length if it is omitted.
+func (d *decoder) valueOrLength() ([]byte, uint32) {
+	if prefix, _ := binary.Uvarint(d.Rest); prefix > maxInlineBytes+1 {
+		d.Check(d.Uint() <= math.MaxUint32)
+		return nil, uint32(prefix - 1)
+	}
+	return d.value(), 0
 }

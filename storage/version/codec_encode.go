@@ -10,15 +10,23 @@ import (
 
 // encode fills in enc and digest and makes the values alias enc. So it writes to Versions and
 // Fields, which no other cell may share.
-func (c *Cell) encode() { c.encodeIn(make([]byte, 0, c.encodedSize()), false) }
+func (c *Cell) encode() {
+	if len(c.Versions) > 1 && c.OmittedBytes() > 0 { // a merge into an outline
+		omitLongValues(c.Versions)
+	}
+	c.encodeIn(make([]byte, 0, c.encodedSize()), false)
+}
 
 // encodedSize is about how long the encoding will be.
 func (c *Cell) encodedSize() int {
 	size := offsetMeta + 16 + 40*len(c.Contributions)
 	for i := range c.Versions {
 		v := &c.Versions[i]
-		if size += 24 + sizeOf(v.Past) + 20*len(v.Seen) + len(v.Value); v.Renewed != 0 {
+		if size += 24 + sizeOf(v.Past) + 20*len(v.Seen); v.Renewed != 0 {
 			size += 8
+		}
+		if v.length == 0 {
+			size += len(v.Value)
 		}
 	}
 	if c.Collection != nil {
@@ -73,12 +81,17 @@ func (e *encoder) values(vs []Version) {
 	}
 	at := len(e.buf)
 	for i := range vs {
-		e.value(vs[i].Value != nil, vs[i].Value)
+		if vs[i].length > 0 {
+			e.buf[0] |= omitsValues
+			e.uint(uint64(vs[i].length) + 1)
+		} else {
+			e.value(vs[i].Value != nil, vs[i].Value)
+		}
 	}
 	for i := range vs {
 		n, w := binary.Uvarint(e.buf[at:])
 		at += w
-		if n > 0 {
+		if n > 0 && vs[i].length == 0 {
 			end := at + int(n-1)
 			vs[i].Value = e.buf[at:end:end]
 			at = end

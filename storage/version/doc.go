@@ -67,7 +67,7 @@
 //	head*.go              heads, their merges, and the [Projection] that a command loads into one
 //	transfer.go           merges another replica's copy, span by span
 //
-// The other forms have a file each: excerpt.go and summary.go.
+// The other forms are in excerpt*.go and summary.go.
 //
 // The codecs can be read last: codec.go draws the layout, and codec_*.go write and read it.
 //

@@ -38,26 +38,35 @@ func (c *Cell) StringLen() int {
 // Such an encoding is truncated, so [DecodeCell] refuses it.
 func (c *Cell) OutlineBytes() []byte { return c.enc[:len(c.enc)-c.StringLen()] }
 
-// OmittedBytes returns how many bytes of a value the cell's encoding leaves out: all if it is an excerpt,
-// and otherwise 0.
-func (c *Cell) OmittedBytes() int {
-	if !c.IsExcerpt() {
-		return 0
+// OmittedBytes returns how many bytes of values the cell's encoding leaves out. It is 0 unless the cell is an excerpt.
+func (c *Cell) OmittedBytes() (n int) {
+	if c != nil {
+		for i := range c.Versions {
+			n += int(c.Versions[i].length)
+		}
 	}
-	return int(c.Versions[0].length)
+	return n
 }
 
 // Merge returns the outline merged with d. If it [Excerpt.NeedsValue], d must have the string's value.
 func (e Excerpt) Merge(d Mergeable) *Cell { return merge(e.cell, d.cell) }
 
 // NeedsValue reports whether a merge of d into the outline needs the value: d neither replaces the string,
-// nor only changes its expiry.
+// nor only changes its expiry. The values of siblings are needed only beside a collection.
 func (e Excerpt) NeedsValue(d Mergeable) bool {
 	if d.cell == nil {
 		return false
 	}
+	if e.IsSiblingOutline() {
+		return d.Collection != nil
+	}
 	dot := e.Versions[0].Dot
 	return !covered(dot, d.Versions) && !(d.IsBlank() && len(d.Versions) == 1 && d.Versions[0].Dot == dot)
+}
+
+// PutNeedsValue is NeedsValue for the write of a [Cell.Put] with a context.
+func (e Excerpt) PutNeedsValue(x *Context) bool {
+	return len(x.Missing) > 0 || !e.IsSiblingOutline() && !x.Past.Contains(e.Versions[0].Dot)
 }
 
 // Excerpt returns an excerpt with the wanted bytes, which it shares with the cell. It returns the
@@ -87,7 +96,8 @@ func (e Excerpt) WithPages(first int, pages []byte) Excerpt {
 	return Excerpt{&next.Cell}
 }
 
-// Extent returns the offset of the excerpt's bytes in the whole value, and the whole value's length.
+// Extent returns the offset of the excerpt's bytes in the whole value, and the whole value's length. The string
+// has no siblings.
 func (e Excerpt) Extent() (offset, length int) {
 	return int(e.Versions[0].page) * PageBytes, int(e.Versions[0].length)
 }

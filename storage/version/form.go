@@ -44,11 +44,13 @@ func (c *Cell) AsHead() (_ Head, ok bool) {
 func (h Head) Cell() *Cell { return h.cell }
 
 // Excerpt is the cell of a long string with only some pages of its value (excerpt.go). One without any
-// page is an outline.
+// page is an outline. A string with siblings has no other excerpt (excerpt_siblings.go).
 type Excerpt struct{ *cell }
 
 // IsExcerpt reports whether the cell is an [Excerpt].
-func (c *Cell) IsExcerpt() bool { return c != nil && len(c.Versions) == 1 && c.Versions[0].length > 0 }
+func (c *Cell) IsExcerpt() bool {
+	return c != nil && len(c.Versions) == 1 && c.Versions[0].length > 0 || c.IsSiblingOutline()
+}
 
 // AsExcerpt returns the cell as an excerpt. ok is false if it has another form.
 func (c *Cell) AsExcerpt() (_ Excerpt, ok bool) {

@@ -24,6 +24,8 @@ type Projection struct {
 	Lazy bool
 	// Bytes selects bytes of a string, so the cell may be an excerpt; nil: all bytes.
 	Bytes ByteRange
+	// Blind, with NoBytes, does not even select a string's length, which may depend on the values of its siblings.
+	Blind bool
 	// Count fields are selected from the cursor From on, wrapping around at the end.
 	From       uint64
 	Count      int

@@ -16,7 +16,7 @@ type Version struct {
 	Flags  Flags
 	Rule   Rule
 	page   uint16 // in an excerpt: where Value begins, in pages
-	length uint32 // in an excerpt: of the whole value; else 0
+	length uint32 // in an excerpt: of the whole value, if the encoding omits it; else 0
 	Expiry int64  // Unix ms from which the version is a tombstone; 0: never
 	// Renewed is when an expiry alone was last changed (cell_renewal.go); 0: never. Time is not changed by that.
 	Renewed hlc.Timestamp
@@ -94,6 +94,9 @@ func (v *Version) newer(w *Version) bool {
 
 // Written returns when the version, or else its expiry, was last written.
 func (v *Version) Written() hlc.Timestamp { return max(v.Time, v.Renewed) }
+
+// valueLen returns the length of the whole value, also in an excerpt.
+func (v *Version) valueLen() int { return max(len(v.Value), int(v.length)) }
 
 func (v *Version) isBareRenewal() bool { return v.Flags&bareRenewal != 0 }
 

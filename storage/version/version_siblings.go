@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"sort"
 
 	"github.com/dynaring/dynaring/storage/version/sorted"
 	"github.com/dynaring/dynaring/storage/version/vclock"
@@ -25,12 +26,26 @@ func mergeVersions(a, b []Version) []Version {
 
 // covered reports whether d is in the causal past of any of vs.
 func covered(d vclock.Dot, vs []Version) bool {
+	if len(vs) > fewSiblings && findVersion(vs, d) != nil {
+		return false // siblings are concurrent; to check that would make a merge quadratic
+	}
 	for i := range vs {
 		if vs[i].Past.Contains(d) {
 			return true
 		}
 	}
 	return false
+}
+
+// fewSiblings is how many siblings concurrent clients and network partitions may well cause.
+const fewSiblings = 8
+
+// findVersion returns the sibling with a dot, or nil.
+func findVersion(siblings []Version, d vclock.Dot) *Version {
+	if at, found := sort.Find(len(siblings), func(i int) int { return d.Compare(siblings[i].Dot) }); found {
+		return &siblings[at]
+	}
+	return nil
 }
 
 // clockOf returns the union of the siblings' vector clocks.

@@ -31,7 +31,7 @@ var olderFormats = []struct {
 }
 
 // newestFormat is the format that this program writes.
-const newestFormat = 7
+const newestFormat = 8
 
 // features is what a release can store. Each includes those before it.
 type features int

@@ -37,7 +37,7 @@ func TestUpgradeOfSites(t *testing.T) {
 		}
 	}
 	for i, s := range nodes {
-		eventually(t, "the format stays that of the previous release", east.hasFormat(newestFormat))
+		eventually(t, "the format stays that of the previous release", east.hasFormat(newestFormat-1))
 		write(s)
 		s.terminate()
 		write(nodes[(i+2)%len(nodes)]) // in the other site
@@ -58,7 +58,7 @@ func TestUpgradeOfSites(t *testing.T) {
 		}
 	}
 	for _, s := range nodes {
-		eventually(t, "both releases have the same format", s.hasFormat(newestFormat))
+		eventually(t, "the format is raised", s.hasFormat(newestFormat))
 		s.want("[app default]", "ACL", "USERS")
 	}
 	east.waitForError("database 3 has its home in site west", "FLUSHALL")

@@ -367,7 +367,6 @@ func TestUpgrade(t *testing.T) {
 		for _, s := range u.nodes {
 			eventually(t, s.name+" has raised its format", s.hasFormat(newestFormat))
 		}
-		u.rollBack(u.n(2), previous) // both releases have the same format
 	})
 	// The reverse order, in a cluster whose fallbacks keep hints. Midway the cluster stays
 	// mixed, and a node of each release loses its disk.
