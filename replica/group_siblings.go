@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
@@ -11,6 +12,9 @@ import (
 // This file keeps the cost of a write independent of the values of its key's siblings. These values get rows of their own
 // (storage/long_strings.go), and the write works on the outline. Each value that a pending outline omits is either
 // stored under its dot, or new, and then the outline refers to it.
+
+// maxResentBytes bounds the cell that is sent whole for the sake of a shorter context.
+const maxResentBytes = 64 << 20
 
 // errSiblingBytes bounds a cell, which reads and repairs handle whole.
 var errSiblingBytes = fmt.Errorf("%w (together they may have %d MiB)", version.ErrTooManySiblings, storage.MaxBatchBytes>>20)
@@ -36,6 +40,23 @@ func (g *group) storedForm(p *pending, next *version.Cell) (*version.Cell, error
 		return nil, err
 	}
 	return withValuesOf(next, stored.Cell)
+}
+
+// compactContext returns the context for a client's write of size bytes to a pending string. With sendsWhole, the write's delta
+// must be the whole cell, whose values are then loaded.
+func (g *group) compactContext(p *pending, m version.Mint, x version.Context, size int) (_ *version.Context, sendsWhole bool, err error) {
+	slack := g.r.Knobs.ContextSlack
+	if slack == 0 {
+		return &x, false, nil
+	}
+	x = p.cell.CoverDead(m, x, slack)
+	if whole := p.cell.Size() + size; whole <= maxResentBytes && g.r.RequestMemory.Allows(2*budget.PerStoredByte*whole) { // it must cause no refusal
+		x, sendsWhole = p.cell.CloseGaps(m, x, size, slack)
+	}
+	if sendsWhole && p.cell.IsExcerpt() {
+		err = g.loadValue(p)
+	}
+	return &x, sendsWhole, err
 }
 
 // writeSiblings adds to b the changes to the rows of a key's siblings. It returns the outline for the key's own row,

@@ -73,6 +73,9 @@ func (c *Cell) Edit(m Mint, e Edit) (next *Cell, delta Mergeable, dot vclock.Dot
 	changes = slices.Grow(changes, len(e.Changes))
 	for i := range e.Changes {
 		changes = append(changes, c.changeField(&e, &e.Changes[i], &v, observed, visibility{gen.Begin, m.Now}, partial))
+		if f := &changes[len(changes)-1]; e.Changes[i].withSiblings && partial && c.LookupField(f) != nil {
+			*f = f.withSiblingsOf(c.LookupField(f), observed)
+		}
 	}
 	if alive && e.ChangesOnlyExpiry() {
 		v.Time, v.Renewed = c.newest().Time, m.Time // so that a concurrent write of another kind wins

@@ -50,7 +50,7 @@
 //	cell_read.go          the paper's get: [Cell.Siblings], and [Cell.Winner] for plain reads
 //	cell_write.go         the paper's put: [Cell.Put]
 //	cell_merge.go         [Merge]
-//	cell_*.go             expiry, tombstones, comparisons, sizes, and the layout in memory
+//	cell_*.go             expiry, tombstones, compaction, comparisons, sizes, and the layout in memory
 //
 // Counters are PN-counters with observed reset: counter.go, counter_read.go and counter_write.go.
 //

@@ -30,6 +30,8 @@ type FieldChange struct {
 	// Resend changes nothing, but puts the field into the delta, with the dots that it has. So a
 	// quorum that acknowledges this write also holds the field's earlier writes.
 	Resend bool
+
+	withSiblings bool // see [Cell.CloseFieldGaps]
 }
 
 // Removes reports whether the change removes its field.

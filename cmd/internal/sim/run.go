@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -27,6 +29,8 @@ type Result struct {
 // Do executes the run, within a bubble. It fails if the cluster could not be run to the end.
 // Invariant violations are not errors: they are in the result.
 func (r Run) Do(log *Log) (res Result, err error) {
+	r.Knobs = cmp.Or(r.Knobs, knobs.Default())
+	r.Knobs.ContextSlack = 0 // the checker finds a write's dot by comparing its two contexts
 	c := NewCluster(Options{
 		Seed: r.Seed, SyncLow: r.SyncHigh / 10, SyncHigh: r.SyncHigh, Lying: r.Lying, Older: r.Older, Tables: r.SyncHigh == 0 && !r.Chaos.Disks,
 		WAN: r.Sites.Delay, SuspendAfter: r.Sites.SuspendAfter, Knobs: r.Knobs,

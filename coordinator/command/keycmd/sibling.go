@@ -225,15 +225,20 @@ func ddel(tx *command.Tx, c *command.Call) command.Reply {
 
 // writeWithContext applies a change, and answers the writer's new causal context.
 func writeWithContext(tx *command.Tx, c *command.Call, change replica.Change) command.Reply {
+	change.Compacts = !tx.Cell().IsCollection() && len(c.Context.Missing) == 0
 	if tx.Apply(change); tx.Err() != nil {
 		return command.Reply{}
 	}
-	return contextReply(contextAfterWrite(tx, c), c)
+	seen := *c.Context
+	if change.Compacts {
+		seen.Past = tx.Written().Past // compacted and truncated
+	}
+	return contextReply(contextAfterWrite(tx, &seen), c)
 }
 
 // contextAfterWrite returns the given context with the new dot added, so that a writer can go on without reading.
-func contextAfterWrite(tx *command.Tx, c *command.Call) *version.Context {
+func contextAfterWrite(tx *command.Tx, given *version.Context) *version.Context {
 	v := tx.Written()
-	seen := c.Context.With(v.Dot, v.Time)
+	seen := given.With(v.Dot, v.Time)
 	return &seen
 }

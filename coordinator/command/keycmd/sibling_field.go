@@ -107,7 +107,8 @@ func dputField(tx *command.Tx, c *command.Call, value []byte) command.Reply {
 		value = zset.FormatScore(score)
 	}
 	name := c.Args[c.FieldAt]
-	e := version.Edit{Kind: k, Changes: []version.FieldChange{{Name: name, Value: value, Context: c.Context}}}
+	change := tx.Cell().CloseFieldGaps(k, version.FieldChange{Name: name, Value: value, Context: c.Context})
+	e := version.Edit{Kind: k, Changes: []version.FieldChange{change}}
 	if value != nil {
 		if err := tx.CheckLimits(&e, len(name)+len(value)+command.ElementBytes); err != nil {
 			return tx.Fail(err)
@@ -116,7 +117,7 @@ func dputField(tx *command.Tx, c *command.Call, value []byte) command.Reply {
 	if tx.Edit(e); tx.Err() != nil {
 		return command.Reply{}
 	}
-	return fieldToken(c, contextAfterWrite(tx, c), k)
+	return fieldToken(c, contextAfterWrite(tx, change.Context), k)
 }
 
 // fieldToken answers the token of a field's causal context. The token is bound to the field and
