@@ -55,6 +55,7 @@
 //	merkle                     the Merkle tree for anti-entropy, and the key counts
 //	cache, filter              the cell cache and the Bloom filters
 //	bigkeys                    the list of the largest keys
+//	siblings                   the list of the keys with many siblings
 //	expiring                   the index of the hashes whose fields expire
 //	hint, recent, changefeed   accounts of hints, the log of recent deltas, the change feed
 //	unconfirmed                the one-phase commits that no second node holds yet

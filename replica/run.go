@@ -24,6 +24,7 @@ import (
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/scan"
 	"github.com/dynaring/dynaring/replica/serve"
+	"github.com/dynaring/dynaring/replica/siblings"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version/hlc"
 )
@@ -130,6 +131,7 @@ func New(o Options) *Replica {
 		Replica: forPeers{r}, Store: o.Store, Tree: r.Tree, Scanner: r.Scanner, Damage: r.damage, ErrorCode: errorCode,
 		Unconfirmed: &r.Unconfirmed, Pace: o.Pace, Log: o.Logger, Panics: o.Panics, Knobs: &r.Knobs,
 	})
+	r.siblings = &siblings.Tracker{Limit: r.maxSiblings, Read: r.GetProjection, Now: r.now}
 	r.bigKeys = bigkeys.New(bigkeys.Options{Store: o.Store, Head: r.GetShallow, Throttle: r.server.Throttle, Now: r.now, Log: o.Logger})
 	for i := range o.Lanes {
 		r.lanes = append(r.lanes, newLane(r, r.maintainer.Writer(i)))
@@ -175,6 +177,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	workers.Go(func() { r.server.Run(ctx) })
 	workers.Go(func() { r.maintainer.Run(ctx) })
 	workers.Go(func() { r.filters.Run(ctx) })
+	workers.Go(func() { r.siblings.Run(ctx) })
 	workers.Go(func() { r.bigKeys.Run(ctx) })
 	workers.Go(func() { r.maintainHints(ctx) })
 	workers.Go(func() { r.unspillQuietHeads(ctx) })

@@ -78,6 +78,20 @@ groups:
           description: Clients get NOQUORUM or UNCERTAIN, because replicas are missing or too slow.
           runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#clients-get-errors
 
+      - alert: DynaringManySiblings
+        expr: max by (job, namespace, cluster, cluster_id) (dynaring_most_siblings) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A key of {{ $labels.job }} has {{ $value }} siblings.
+          description: >-
+            At --max-siblings, DPUT is refused
+            {{- with printf "topk(1, dynaring_most_siblings{cluster_id='%s'} > 0)" $labels.cluster_id | query }}
+            for {{ . | first | label "key" }}{{ end }}.
+            `dynaring cluster status` lists such keys.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-key-has-many-siblings
+
       - alert: DynaringDiskFull
         expr: dynaring_node_info and ignoring (cluster_id, member, version) dynaring_disk_full == 1
         for: 2m

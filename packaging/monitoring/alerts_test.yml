@@ -117,6 +117,24 @@ tests:
           - {labels: '{alertname="DynaringNoQuorum",cluster_id="a1"}', value: 1}
           - {labels: '{alertname="DynaringDiskFull",cluster_id="b1",member="n1"}', value: 1}
 
+  - name: the siblings of two keys grow, and are merged
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_most_siblings{instance="1",cluster_id="a1",key="key \"cart\" in database 0"}', values: 40+1x5 stale}
+      - {series: 'dynaring_most_siblings{instance="2",cluster_id="a1",key="key \"other\" in database 0"}', values: 32x5 stale}
+      - {series: 'dynaring_most_siblings{instance="3",cluster_id="a1"}', values: 0x10}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: DynaringManySiblings
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: a1}
+            exp_annotations:
+              summary: A key of  has 45 siblings.
+              description: At --max-siblings, DPUT is refused for key "cart" in database 0. `dynaring cluster status` lists such keys.
+              runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-key-has-many-siblings
+      - eval_time: 8m
+        alertname: DynaringManySiblings
+
   - name: n1 stays at max-data, and n2 only touches it
     interval: 1m
     input_series:

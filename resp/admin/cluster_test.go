@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -45,7 +46,7 @@ func TestCluster(t *testing.T) {
 // operator is an Operator of a cluster of some nodes, the first of which is n1.
 type operator struct{ nodes int }
 
-func (o operator) Status(context.Context) (any, error) {
+func (o operator) Status(context.Context, *acl.User) (any, error) {
 	return proto.Map{"self", "n1", "apart", []string(nil), "members", []any{
 		proto.Map{"name", "n1", "hints", 4, "hints-for", []any{proto.Map{"owner", "n2", "cells", int64(3)}}},
 		proto.Map{"name", "n2", "hints", -1, "held-up", nil, "seen-by", []any{[]string{"n1", "up"}}, "hints-for", proto.NullArray{}},

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -26,7 +27,7 @@ type Operator interface {
 	ChangeSites(sites.Change) (any, error)
 	// Init creates the cluster unless there is one already, and says which cluster there is.
 	Init(context.Context) (any, error)
-	Status(context.Context) (any, error)
+	Status(context.Context, *acl.User) (any, error)
 	Settled(context.Context) (any, error)
 	History(context.Context) (any, error)
 	Ring(context.Context) (any, error)

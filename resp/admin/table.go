@@ -311,7 +311,9 @@ func (a *Admin) Commands() []dispatch.Command {
 				Flags: "loading stale", ACL: "admin dangerous",
 				Summary: "Show the cluster's settings and its members", Cost: spec.AllNodes,
 			},
-			Run: askNode(a.opts.Node.Status),
+			Run: func(c *dispatch.Caller, _ [][]byte) any {
+				return replyOrError(a.opts.Node.Status(c.Context, c.Session.User))
+			},
 		},
 		{
 			Spec: spec.Spec{

@@ -38,7 +38,7 @@ func (s *server) metrics() scrape {
 		case strings.HasPrefix(line, "# TYPE dynaring_"):
 			got.types[words[2]] = words[3]
 		case strings.HasPrefix(line, "dynaring_"), strings.HasPrefix(line, "go_memstats_"):
-			got.values[words[0]] = words[1]
+			got.values[strings.Join(words[:len(words)-1], " ")] = words[len(words)-1]
 		}
 	}
 	return got

@@ -1,6 +1,7 @@
 package blackbox
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -181,4 +182,50 @@ func wantError(t *testing.T, err error, code string) {
 	if err == nil || !strings.HasPrefix(err.Error(), code+" ") {
 		t.Errorf("error %v, want %s …", err, code)
 	}
+}
+
+// TestManySiblingsAreNamed: status and metrics name a key before its writes are refused, as text, and only to those who may read it.
+func TestManySiblingsAreNamed(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 2, "--max-siblings", "12")
+	n1, n2 := c.n(1), c.n(2)
+	const key, shown = "cart: <b>\xff\n", `key "cart:\x20\x3cb\x3e\xff\x0a" in database 0`
+	wantStatus := func(code int, text string) {
+		t.Helper()
+		eventually(t, "the status says "+text, func() error {
+			o := dynaring(t, "cluster", "status", "-a", n2.addr())
+			if o.code != code || !strings.Contains(strings.Join(strings.Fields(o.stdout), " "), text) {
+				return fmt.Errorf("%v", o)
+			}
+			return nil
+		})
+	}
+	wantLabel := func(label string) {
+		t.Helper()
+		eventually(t, "the metric has the label "+label, func() error {
+			if got := fmt.Sprint(n1.metrics().values, n2.metrics().values); !strings.Contains(got, fmt.Sprintf("key=%q}:4", label)) {
+				return errors.New(got)
+			}
+			return nil
+		})
+	}
+	for i := range 3 {
+		n1.do("DPUT", key, i)
+		n1.do("DPUT", "user", i, "FIELD", "phones")
+	}
+	n1.do("DPUT", key, 3)
+	wantStatus(3, shown+" has 4 siblings")
+	wantStatus(3, `field "phones" of key "user" in database 0 has 3 siblings`)
+	wantLabel(shown)
+
+	hidden := fmt.Sprintf("a key in slot %v of database 0", n1.do("CLUSTER", "KEYSLOT", key))
+	n2.do("ACL", "SETUSER", "default", "resetkeys", "~user")
+	wantStatus(3, hidden+" has 4 siblings")
+	wantLabel(hidden)
+
+	n2.do("ACL", "SETUSER", "default", "allkeys")
+	context, _ := n2.dget(key)
+	n2.dput(key, "merged", context)
+	n2.do("DEL", "user")
+	wantStatus(0, "All is well")
 }

@@ -121,7 +121,7 @@ var lines = [][]string{
 	{"replica/collection", "replica/escape", "replica/mortal"},
 	{
 		"replica/bigkeys", "replica/changefeed", "replica/damage", "replica/disktime", "replica/expiring", "replica/hint",
-		"replica/pin",
+		"replica/pin", "replica/siblings",
 	},
 	{"replica/filter", "replica/wire"},
 	{

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/broadcast"
 	"github.com/dynaring/dynaring/resp/script/scriptstore"
@@ -112,8 +113,11 @@ func (c cluster) Peek(ctx context.Context, q admin.Peek) (any, error) {
 }
 func (c cluster) Backups(context.Context) (any, error) { return c.n.backups.Status().Reply(), nil }
 
-func (c cluster) Info() []admin.Section                    { return c.n.metrics.Info() }
-func (c cluster) Status(ctx context.Context) (any, error)  { return c.n.status.Cluster(ctx) }
+func (c cluster) Info() []admin.Section { return c.n.metrics.Info() }
+func (c cluster) Status(ctx context.Context, user *acl.User) (any, error) {
+	return c.n.status.Cluster(ctx, user)
+}
+
 func (c cluster) Settled(ctx context.Context) (any, error) { return c.n.status.Settled(ctx) }
 func (c cluster) History(ctx context.Context) (any, error) { return c.n.status.History(ctx) }
 func (c cluster) Ring(ctx context.Context) (any, error)    { return c.n.status.Ring(ctx) }

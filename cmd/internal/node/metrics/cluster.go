@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/coordinator/route"
 )
 
@@ -25,6 +26,7 @@ func (m *Collector) collectMembership(out chan<- prometheus.Metric) {
 		}
 	}
 	m.collectShortage(out, clusterID)
+	m.collectSiblings(out, clusterID)
 	info := prometheus.NewDesc("dynaring_node_info", "This node's cluster (empty until it joins), name and release.",
 		[]string{"cluster_id", "member", "version"}, nil)
 	out <- prometheus.MustNewConstMetric(info, prometheus.GaugeValue, 1, clusterID, mesh.Self, v.Members[mesh.Self].Version)
@@ -38,6 +40,26 @@ func (m *Collector) collectShortage(out chan<- prometheus.Metric, clusterID stri
 	}
 	desc := prometheus.NewDesc("dynaring_unavailable_slots", "Slots in which some commands lack a quorum.", []string{"cluster_id", "slots"}, nil)
 	out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(count), clusterID, names)
+}
+
+// collectSiblings sends one series, for the key with the most siblings.
+func (m *Collector) collectSiblings(out chan<- prometheus.Metric, clusterID string) {
+	count, key := 0, ""
+	if keys := m.Status.Replica.Siblings().Keys(); len(keys) > 0 {
+		count, key = keys[0].Siblings, status.DescribeKey(keys[0], m.mayNameKeys())
+	}
+	desc := prometheus.NewDesc("dynaring_most_siblings", "Siblings of the key that is nearest to --max-siblings, from a quarter of that on.",
+		[]string{"cluster_id", "key"}, nil)
+	out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(count), clusterID, key)
+}
+
+// mayNameKeys reports whether the metrics need a login, or the keys need none. A key's name may be a secret.
+func (m *Collector) mayNameKeys() bool {
+	if m.NeedsLogin || m.Status.Logins == nil {
+		return m.NeedsLogin
+	}
+	anybody, admitted := m.Status.Logins.Anonymous()
+	return admitted && anybody.User.MayReadAllKeys()
 }
 
 // collectWarnings sends conditions that depend on the node's settings, so that an alert rule needs

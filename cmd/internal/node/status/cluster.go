@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/coordinator/eviction/usage"
+	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/mesh"
@@ -19,8 +20,8 @@ import (
 )
 
 // Cluster returns the reply of DCLUSTER STATUS: the cluster's settings, and for each member
-// this node's view and the member's own report.
-func (r *Reporter) Cluster(ctx context.Context) (any, error) {
+// this node's view and the member's own report. It names only keys that the user may read.
+func (r *Reporter) Cluster(ctx context.Context, user *acl.User) (any, error) {
 	v := r.Mesh.View()
 	if v.Ring == nil {
 		return nil, r.Mesh.LoadingError()
@@ -34,6 +35,7 @@ func (r *Reporter) Cluster(ctx context.Context) (any, error) {
 		VersionsRead: divergence(found), Incompatible: incompatibilities(found),
 		Backup: backups.Summary(), BackupProblems: backups.Problems(), Sites: r.describeSites(v, everyone),
 		Stalls: stallsOf(everyone), Newcomers: newcomersOf(everyone), BlockedUDP: blockedUDP(everyone), NoPassword: lackingPassword(everyone),
+		Siblings: siblingsOf(everyone, user),
 	}
 	if cfg.Placement != ring.PlacementEqual {
 		s.Tokens = cfg.Tokens

@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/antientropy/sites"
 	"github.com/dynaring/dynaring/replica/damage"
 	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/replica/siblings"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -97,6 +98,9 @@ type Record struct {
 	// Reads are the keys that this node has read for clients, by how many versions they
 	// had: none or one, two, three, more.
 	Reads []uint64 `json:",omitempty"`
+
+	// Siblings are the keys that this node has seen get many siblings.
+	Siblings []siblings.Key `json:",omitempty"`
 
 	// Sites says, by name, what each other site may lack of this node's writes.
 	Sites map[string]sites.Backlog `json:",omitempty"`

@@ -65,6 +65,7 @@ func (s Status) Findings() Findings {
 		s.addDeparture(m, slices.Contains(missed, m.Name), &out)
 	}
 	out = append(out, s.StallFindings()...) // after the findings that may be their cause
+	s.addSiblings(&out)
 	for _, t := range s.Transfers() {
 		out = append(out, Finding{Severity: Converging, Text: t.String(), Transfer: &t})
 	}

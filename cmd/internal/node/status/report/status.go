@@ -32,6 +32,7 @@ type Status struct {
 	Newcomers  []Newcomer   `reply:"newcomers,omitzero"`
 	BlockedUDP []BlockedUDP `reply:"blocked-udp,omitzero"`
 	NoPassword []string     `reply:"no-password,omitzero"` // the members that ask for none, if others do
+	Siblings   []Siblings   `reply:"siblings,omitzero"`
 
 	// Connection holds the flags by which a suggested command reaches the cluster, each after a
 	// space, as in " -a 10.0.0.1:6379". The caller sets it.

@@ -1,0 +1,15 @@
+package report
+
+// Siblings is a key with many siblings in [Status].
+type Siblings struct {
+	Key   string `reply:"key"` // as in `key "cart" in database 0`
+	Count int    `reply:"count"`
+	Limit int    `reply:"limit"`
+}
+
+func (s Status) addSiblings(out *Findings) {
+	for _, k := range s.Siblings {
+		out.do("%s has %d siblings, and gets no more than %d: read them with DGET, and write their merge with its context. "+
+			"Then mend the client that sends DPUT without a context, or with an old one", k.Key, k.Count, k.Limit)
+	}
+}
