@@ -185,9 +185,12 @@ func (k *counter) blocks(ranges []ring.Range, size int) (out []block, err error)
 	for _, r := range ranges {
 		for lo, hi := int(r.Lo), 0; lo <= int(r.Hi); lo = hi + 1 {
 			hi = int(spanEnd(k.v.Ring, uint16(lo), r.Hi))
-			owners, need, err := k.sc.countingOwners(k.v, k.r, uint16(lo), k.failed, "count")
-			if err != nil {
-				return nil, err
+			owners, need := k.sc.countingOwners(k.v, k.r, uint16(lo), k.failed)
+			if len(owners) < need {
+				k.sc.quorums.Counters.NoQuorum.Add(1)
+				missed := &route.NoQuorumError{Op: "count", Need: need, Got: len(owners), Slots: []ring.Range{{Lo: uint16(lo), Hi: uint16(hi)}}}
+				k.sc.addUnreachable(missed, k.v, k.r, ranges, k.failed)
+				return nil, missed
 			}
 			if size > 1 {
 				owners = owners[:need]
@@ -203,8 +206,8 @@ func (k *counter) blocks(ranges []ring.Range, size int) (out []block, err error)
 }
 
 // countingOwners returns the owners of a slot that can be reached and are not in failed, with
-// this node, "", first. need is R. It fails with *route.NoQuorumError if there are fewer.
-func (sc *Scanner) countingOwners(v *route.View, r int, slot uint16, failed []string, op string) (owners []string, need int, err error) {
+// this node, "", first. need is R.
+func (sc *Scanner) countingOwners(v *route.View, r int, slot uint16, failed []string) (owners []string, need int) {
 	p := v.Ring.Lookup(slot)
 	owners = sc.router.AppendReachable(nil, v, sc.router.RankedOwners(v.Ring, p))
 	if slices.Contains(p.Owners, sc.router.Self()) {
@@ -215,11 +218,23 @@ func (sc *Scanner) countingOwners(v *route.View, r int, slot uint16, failed []st
 	if need = max(of(p.Width), p.Enough(of)); route.QuorumLost(p, need) {
 		need = max(1, len(p.Owners)) // pending owners cannot be asked
 	}
-	if len(owners) < need {
-		sc.quorums.Counters.NoQuorum.Add(1)
-		return nil, need, &route.NoQuorumError{Op: op, Need: need, Got: len(owners)}
+	return owners, need
+}
+
+// addUnreachable has an error name all slots in some ranges that have too few countingOwners. Its numbers are those of the
+// first slot that it has got.
+func (sc *Scanner) addUnreachable(e *route.NoQuorumError, v *route.View, r int, ranges []ring.Range, failed []string) {
+	for _, in := range ranges {
+		for lo, hi := int(in.Lo), uint16(0); lo <= int(in.Hi); lo = int(hi) + 1 {
+			hi = spanEnd(v.Ring, uint16(lo), in.Hi)
+			if owners, need := sc.countingOwners(v, r, uint16(lo), failed); len(owners) < need {
+				if e.Slots = append(e.Slots, ring.Range{Lo: uint16(lo), Hi: hi}); len(e.Slots) == 1 {
+					e.Need, e.Got = need, len(owners)
+				}
+			}
+		}
 	}
-	return owners, need, nil
+	e.Slots = ring.JoinRanges(e.Slots)
 }
 
 // task is one request to a node about blocks: for their counts, or for their hashes.

@@ -57,14 +57,12 @@ func (sc *Scanner) Sweep(ctx context.Context, asked route.Quorum, dbs wire.DBs, 
 
 // checkReachable fails with *route.NoQuorumError unless R owners of each slot can be reached.
 func (sc *Scanner) checkReachable(v *route.View, r int, ranges []ring.Range) error {
-	for _, in := range ranges {
-		for lo := int(in.Lo); lo <= int(in.Hi); lo = int(spanEnd(v.Ring, uint16(lo), in.Hi)) + 1 {
-			if _, _, err := sc.countingOwners(v, r, uint16(lo), nil, "scan"); err != nil {
-				return err
-			}
-		}
+	missed := &route.NoQuorumError{Op: "scan"}
+	if sc.addUnreachable(missed, v, r, ranges, nil); len(missed.Slots) == 0 {
+		return nil
 	}
-	return nil
+	sc.quorums.Counters.NoQuorum.Add(1)
+	return missed
 }
 
 // halves divides ranges in two, so that a page of one half is read while a page of the other is

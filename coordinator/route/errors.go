@@ -62,6 +62,8 @@ type NoQuorumError struct {
 	// NotOwner: a node has answered that it does not own the slot, so its ring differs from this node's.
 	NotOwner bool
 	Why      string // the reason that a node gave for refusing; "": none did
+	// Slots are those that a scan or a count cannot read.
+	Slots []ring.Range
 }
 
 // Error says what was needed and what there was.
@@ -84,7 +86,11 @@ func (e *NoQuorumError) Error() string {
 	case e.Unknown:
 		return "no owner of the key answered, and the others keep nothing of it, try again"
 	}
-	return fmt.Sprintf("%d of the %d nodes needed for the %s answered, try again", e.Got, e.Need, e.Op)
+	text := fmt.Sprintf("%d of the %d nodes needed for the %s answered, try again", e.Got, e.Need, e.Op)
+	if len(e.Slots) > 0 {
+		text += ": it lacks " + DescribeSlots(e.Slots)
+	}
+	return text
 }
 
 // UncertainError says that fewer than W nodes have acknowledged a write. The write may yet take

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -56,10 +58,22 @@ func (e *ShortageError) Error() string {
 }
 
 // SlotNames lists the affected slots, or the first few ranges of them.
-func (e *ShortageError) SlotNames() string {
+func (e *ShortageError) SlotNames() string { return SlotNames(slices.Collect(maps.Keys(e.In))) }
+
+// DescribeSlots counts and names the slots of some disjoint ranges, as in "70 slots (0-63, 128-133)".
+func DescribeSlots(ranges []ring.Range) string {
+	slots := 0
+	for _, r := range ranges {
+		slots += r.Len()
+	}
+	return fmt.Sprintf("%d %s (%s)", slots, english.PluralWord(slots, "slot", ""), SlotNames(ranges))
+}
+
+// SlotNames lists some slots, or the first few ranges of them.
+func SlotNames(ranges []ring.Range) string {
 	const most = 8
 	var names []string
-	ranges := ring.JoinRanges(slices.Collect(maps.Keys(e.In)))
+	ranges = ring.JoinRanges(slices.Clone(ranges))
 	for _, r := range ranges[:min(len(ranges), most)] {
 		names = append(names, r.String())
 	}

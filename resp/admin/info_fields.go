@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/backup"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/stats"
@@ -275,9 +277,10 @@ const (
 type keyspaceCount struct {
 	mu struct {
 		sync.Mutex
-		keys     []wire.DBCount // of each database
-		until    time.Time      // when the next count is due
-		counting bool
+		keys      []wire.DBCount // of each database
+		uncounted []Field        // why the last count has failed, so that keys are older
+		until     time.Time      // when the next count is due
+		counting  bool
 	}
 }
 
@@ -296,20 +299,36 @@ func (c *keyspaceCount) end(k []wire.DBCount, err error, now time.Time, took tim
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err == nil {
-		c.mu.keys = k
+		c.mu.keys, c.mu.uncounted = k, nil
+	} else if took < keyspaceTime { // else the owners may only be slow
+		c.mu.uncounted = uncountedSlots(err)
 	}
 	c.mu.counting, c.mu.until = false, now.Add(max(keyspaceFresh, keyspaceShare*took))
 	return c.mu.keys
 }
 
 // infoKeyspace returns the last count of the keys, and counts again only if that is cheap.
-func (a *Admin) infoKeyspace(c *dispatch.Caller) []Field { return keyspaceLines(a.lastCount(c)) }
+func (a *Admin) infoKeyspace(c *dispatch.Caller) []Field {
+	lines, last := keyspaceLines(a.lastCount(c)), &a.keyspace[c.Session.View][c.Session.ReplicaPort]
+	last.mu.Lock()
+	defer last.mu.Unlock()
+	return append(lines, last.mu.uncounted...)
+}
+
+// uncountedSlots returns the line that names the slots for lack of which a count has failed. Without it, the section would
+// read as that of an empty cluster.
+func uncountedSlots(err error) []Field {
+	if missed, ok := errors.AsType[*route.NoQuorumError](err); ok {
+		return []Field{line("unavailable_slots", route.SlotNames(missed.Slots))}
+	}
+	return nil
+}
 
 // infoKeyspaceNow always counts the keys again.
 func (a *Admin) infoKeyspaceNow(c *dispatch.Caller) []Field {
 	k, err := c.Keyspace(c.Context)
 	if err != nil {
-		return nil
+		return uncountedSlots(err)
 	}
 	return keyspaceLines(k)
 }

@@ -90,6 +90,11 @@ func (r *Reader) countPersistent(ctx context.Context) (map[int]int64, error) {
 			return nil, err
 		}
 		info := endpoint.ParseInfo(text)
+		if info["unavailable_slots"] != "" { // it has no counts; unlike INFO, DBSIZE says so by an error
+			if err := master.DBSize(ctx).Err(); err != nil {
+				return nil, err
+			}
+		}
 		for _, db := range info.UsedDatabases() {
 			var keys, expires int64
 			_, _ = fmt.Sscanf(info[fmt.Sprint("db", db)], "keys=%d,expires=%d", &keys, &expires) // an odd line counts as none
