@@ -58,6 +58,12 @@ func replConf(c *dispatch.Caller, args [][]byte) any {
 				return fault(fmt.Sprintf("ERR Unsupported rdb-filter-only option: %.64s", value))
 			}
 			options.FunctionsOnly = true
+		case command.Is(option, "RDB-PARTIAL"):
+			n, err := command.ParseInt(value)
+			if err != nil {
+				return err
+			}
+			options.Partial = n != 0
 		case command.Is(option, "RDB-VERSION"):
 			options.RDBVersion, _ = strconv.Atoi(string(value))
 			if err := rdbfile.CheckVersion(options.RDBVersion); err != nil {
@@ -88,7 +94,7 @@ func (a *Admin) sync(c *dispatch.Caller, args [][]byte) any {
 	}
 	aclList := [][]byte{[]byte("acl"), []byte("list")}
 	mayList := user.Check(c.Server.Table.FindInternal(aclList).Permission, aclList).Reason == acl.Allowed
-	t.contents = export.Contents{Keys: true, Users: mayList, Version: options.RDBVersion}
+	t.contents = export.Contents{Keys: true, Users: mayList, Version: options.RDBVersion, Partial: options.Partial}
 	return t
 }
 

@@ -1,7 +1,7 @@
 // Package rdbsync is both ends of the transfer of an RDB file in answer to SYNC, in the form that
 // `redis-cli --rdb` asks for: Redis's diskless replication, without the writes that follow.
 //
-//	client   REPLCONF capa eof, REPLCONF rdb-only 1, [REPLCONF rdb-version 12,] SYNC
+//	client   REPLCONF capa eof, REPLCONF rdb-only 1, [REPLCONF rdb-version 12,] [REPLCONF rdb-partial 1,] SYNC
 //	server   +OK, +OK, then an error reply, or
 //	         "$EOF:" mark CRLF, the file, mark
 //

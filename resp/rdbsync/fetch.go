@@ -16,6 +16,7 @@ const (
 	requestMark     = "*3\r\n$8\r\nREPLCONF\r\n$4\r\ncapa\r\n$3\r\neof\r\n"
 	requestFileOnly = "*3\r\n$8\r\nREPLCONF\r\n$8\r\nrdb-only\r\n$1\r\n1\r\n"
 	requestVersion  = "*3\r\n$8\r\nREPLCONF\r\n$11\r\nrdb-version\r\n$%d\r\n%s\r\n"
+	requestPartial  = "*3\r\n$8\r\nREPLCONF\r\n$11\r\nrdb-partial\r\n$1\r\n1\r\n"
 	requestSync     = "*1\r\n$4\r\nSYNC\r\n"
 
 	bufferBytes = 256 << 10
@@ -29,12 +30,21 @@ const (
 // The reader yields exactly the file, and [io.EOF] only if the server has sent all of it.
 // Otherwise its error is the connection's, [io.ErrUnexpectedEOF], or a [decode.ReplyError]: an error
 // reply, or the server's reason for not finishing the transfer.
-func Fetch(conn io.ReadWriter) (io.Reader, error) { return FetchVersion(conn, 0) }
+func Fetch(conn io.ReadWriter) (io.Reader, error) { return FetchWith(conn, Options{}) }
 
-// FetchVersion is Fetch for a file of an RDB version; 0: the server's default.
-func FetchVersion(conn io.ReadWriter, version int) (io.Reader, error) {
+// Options say which file a client wants.
+type Options struct {
+	Version int  // of RDB; 0: the server's default
+	Partial bool // it may lack the slots that have no read quorum
+}
+
+// FetchWith is Fetch with options.
+func FetchWith(conn io.ReadWriter, o Options) (io.Reader, error) {
 	options := []string{requestMark, requestFileOnly}
-	if text := strconv.Itoa(version); version != 0 {
+	if o.Partial {
+		options = append(options, requestPartial)
+	}
+	if text := strconv.Itoa(o.Version); o.Version != 0 {
 		options = append(options, fmt.Sprintf(requestVersion, len(text), text))
 	}
 	replies := decode.Reader{In: bufio.NewReaderSize(conn, bufferBytes)}

@@ -54,6 +54,7 @@ type SyncOptions struct {
 	FileOnly      bool // rdb-only: the client is no replica, and wants no writes after the file
 	FunctionsOnly bool // rdb-filter-only functions
 	RDBVersion    int  // rdb-version, an option of dynaring; 0: the default
+	Partial       bool // rdb-partial, likewise: the file may lack slots
 }
 
 // ReplyMode says which replies a client does not want, as set by CLIENT REPLY.

@@ -77,7 +77,7 @@ func (s *server) storeBulk(n int) {
 }
 
 // TestBackup: the manual's commands save all that a cluster holds. With a node down the backup says
-// so, and without a quorum there is none.
+// so, and without a quorum there is none, or a partial one.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	c, dir := startCluster(t, 3), t.TempDir()
@@ -95,12 +95,28 @@ func TestBackup(t *testing.T) {
 	mustRun(t, "RDB looks OK", needClient(t, "redis-check-rdb"), file)
 	wantSummary(t, runPasted(t, dir, "dynaring backup - -a "+n1.addr()+" | gzip | dynaring backup - --verify"), "Verified", "3 keys")
 
+	n1.runTool(0, "cluster settled --wait 50s") // n1 has all keys
 	c.n(3).kill()
 	wantSummary(t, dynaring(t, "backup", backups, "-a", n1.addr()), "3 keys", "NOT one moment", "n3")
 	c.n(2).kill()
 	wantFailure(t, "without a quorum", dynaring(t, "backup", backups, "-a", n1.addr()), "no backup was made", "0-16383")
 	wantFailure(t, "of a dead node", dynaring(t, "backup", backups, "-a", c.n(2).addr()), "no backup was made", "connection refused")
 	wantFiles(t, backups, 2)
+
+	wantPartial := func(o outcome) {
+		t.Helper()
+		if o.code != 3 || !strings.Contains(o.stderr, "PARTIAL") || !strings.Contains(o.stderr, "0-16383") {
+			t.Fatalf("want exit code 3 and the lacking slots, got %v", o)
+		}
+	}
+	wantPartial(dynaring(t, "backup", file, "-a", n1.addr(), "--partial", "--verify"))
+	partial, target := filepath.Join(backups, "partial-"+filepath.Base(file)), startCluster(t, 1).n(1)
+	wantPartial(dynaring(t, "backup", partial, "--verify"))
+	wantSummary(t, dynaring(t, "backup", file, "--verify"), "  one moment")
+	wantFailure(t, "a partial backup", dynaring(t, "restore", partial, "-a", target.addr()), "nothing was restored", "0-16383", "--partial")
+	target.want("0", "DBSIZE")
+	wantPartial(dynaring(t, "restore", partial, "-a", target.addr(), "--partial"))
+	wantSummary(t, dynaring(t, "backup", filepath.Join(dir, "b.rdb"), "-a", target.addr(), "--partial"), "/b.rdb", "3 keys", "  one moment")
 }
 
 func TestBackupWithoutRoom(t *testing.T) {
@@ -194,5 +210,5 @@ func TestBackupOfAReleaseWithoutBackups(t *testing.T) {
 	program, c := binaryOf(t, protocol3), newCluster(t, 1)
 	c.n(1).program = program
 	c.found()
-	wantFailure(t, "backup", dynaring(t, "backup", "b.rdb", "-a", c.n(1).addr()), "cannot make backups: upgrade")
+	wantFailure(t, "backup", dynaring(t, "backup", "b.rdb", "-a", c.n(1).addr()), "cannot make such a backup: upgrade")
 }

@@ -24,6 +24,9 @@ type Output struct{ Stdout, Stderr io.Writer }
 // message already.
 type ExitCode int
 
+// ExitPartial says that a command has done its work on a backup that lacks slots.
+const ExitPartial ExitCode = 3
+
 func (c ExitCode) Error() string { return "exit code " + strconv.Itoa(int(c)) }
 
 // Group returns a command that only holds subcommands. path is its full name, as in "dynaring

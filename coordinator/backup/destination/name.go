@@ -48,6 +48,10 @@ func NewName(cluster uint64, site string, at time.Time, kind Kind) string {
 	return fmt.Sprintf("dynaring-%016x%s-%s-%08x%s%s", cluster, site, at.UTC().Format(timeLayout), rand.Uint32(), kind, rdbSuffix)
 }
 
+// PartialName returns the name for a backup that lacks slots. So it replaces no complete one, and is no [Backup] of its
+// folder: it is neither the newest, nor pruned.
+func PartialName(name string) string { return "partial-" + name }
+
 // parseName is the inverse of NewName. It leaves the size to the caller.
 func parseName(name string) (_ Backup, ok bool) {
 	parts := namePattern.FindStringSubmatch(name)

@@ -52,6 +52,8 @@ func New(o Options) *Exporter { return &Exporter{opts: o} }
 type Contents struct {
 	Keys, Users bool
 	Version     int // of RDB; 0: the oldest that is written
+	// Partial lets slots lack their read quorum from the start. The file then says so in its header.
+	Partial bool
 }
 
 // Summary describes a complete file.
@@ -80,7 +82,11 @@ func (e *Exporter) ExportOnly(ctx context.Context, w io.Writer, contents Content
 		err := e.beginFile(counted, rdbfile.Header{Time: now}, contents).Close()
 		return Summary{Time: now, Bytes: counted.n}, err
 	}
-	snap, err := e.opts.Snapshots.Take(ctx)
+	take := e.opts.Snapshots.Take
+	if contents.Partial {
+		take = e.opts.Snapshots.TakePartial
+	}
+	snap, err := take(ctx)
 	if err != nil {
 		return Summary{}, asFault(err, "TRYAGAIN")
 	}
@@ -104,7 +110,10 @@ func (e *Exporter) writeSnapshot(ctx context.Context, w io.Writer, snap *snapsho
 	tick := time.NewTicker(keepAliveInterval)
 	defer tick.Stop()
 	g.keepAlive = tick.C
-	if err := g.surveyMembers(ctx); err != nil {
+	err := g.surveyMembers(ctx)
+	if short, ok := errors.AsType[*snapshot.NoQuorumError](err); ok && contents.Partial {
+		g.lacking = short.Slots
+	} else if err != nil {
 		return Summary{}, err
 	}
 	g.out = e.beginFile(w, rdbfile.Header{Time: snap.Time, Keys: g.estimateKeys(), Promise: g.promise()}, contents)

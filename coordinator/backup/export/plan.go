@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/backup/snapshot"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
@@ -18,6 +19,12 @@ type plan struct {
 	members  []*member // those that hold the snapshot, this node first
 	// missing are the members that had something which the export could not read.
 	missing []snapshot.Absence
+	// lacking are the slots of a partial backup that have no read quorum. They are in the header, so no more may follow.
+	lacking []ring.Range
+}
+
+func (p *plan) lacks(slot uint16) bool {
+	return slices.ContainsFunc(p.lacking, func(r ring.Range) bool { return r.Lo <= slot && slot <= r.Hi })
 }
 
 // slotStart returns the first position of a slot's cells or hints.
@@ -115,7 +122,7 @@ func (p *plan) checkQuorums(first uint16) error {
 			p.noteMissing(name, reasonLost)
 		}
 		switch last := len(short) - 1; {
-		case p.snapshot.HasQuorum(slot, absent):
+		case p.snapshot.HasQuorum(slot, absent), p.lacks(slot):
 		case last >= 0 && short[last].Hi+1 == slot:
 			short[last].Hi = slot
 		default:
@@ -140,6 +147,12 @@ func (p *plan) promise() rdbfile.Promise {
 	read := *p.snapshot
 	read.Missing = p.missing
 	promise := rdbfile.Promise{Moment: read.Consistent(), Reason: read.Promise()}
+	for _, r := range p.lacking {
+		promise.Lacks = append(promise.Lacks, r.String())
+	}
+	if promise.IsPartial() {
+		promise.Reason = fmt.Sprintf("keys may be missing or outdated in %s. For the other slots, %s", route.DescribeSlots(p.lacking), promise.Reason)
+	}
 	if read.Ring.HasOtherSites() {
 		promise.Site = read.Ring.Site()
 		promise.Reason += fmt.Sprintf(". That holds only for the writes of site %s: it may lack those of other sites, or have their transactions in part", promise.Site)

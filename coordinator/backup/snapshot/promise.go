@@ -5,11 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/ring"
 )
-
-// maxNamedRanges bounds the ranges of slots in the text of a NoQuorumError.
-const maxNamedRanges = 8
 
 // Absence is a member that takes no part in a snapshot.
 type Absence struct{ Member, Reason string }
@@ -50,18 +48,8 @@ type NoQuorumError struct {
 }
 
 func (e *NoQuorumError) Error() string {
-	slots, named := 0, []string{}
-	for i, r := range e.Slots {
-		if slots += r.Len(); i < maxNamedRanges {
-			named = append(named, r.String())
-		}
-	}
-	ranges := strings.Join(named, ", ")
-	if more := len(e.Slots) - len(named); more > 0 {
-		ranges += fmt.Sprintf(" and %d more ranges", more)
-	}
-	return fmt.Sprintf("%d slots (%s) have no read quorum without %s: start or upgrade these members, and try again",
-		slots, ranges, describeAbsences(e.Missing))
+	return fmt.Sprintf("%s have no read quorum without %s: start or upgrade these members, and try again, "+
+		"or save the rest with dynaring backup --partial", route.DescribeSlots(e.Slots), describeAbsences(e.Missing))
 }
 
 // HasQuorum reports whether a slot keeps its read quorum if some of the Members cannot be read.

@@ -42,16 +42,22 @@ type Snapshot struct {
 	Members []string
 	Missing []Absence
 
-	service *Service
+	service      *Service
+	mayLackSlots bool
 }
 
 // Take takes a snapshot of all members or, if some are unreachable or too old, of the others. It fails
 // with a *NoQuorumError if those lack the read quorum of a slot, and with ErrTooMany. Whatever else
 // goes wrong, it tries again until TakeTimeout.
-func (s *Service) Take(ctx context.Context) (*Snapshot, error) {
+func (s *Service) Take(ctx context.Context) (*Snapshot, error) { return s.take(ctx, false) }
+
+// TakePartial is Take without the need for read quorums. [Snapshot.HasQuorum] tells which slots have one.
+func (s *Service) TakePartial(ctx context.Context) (*Snapshot, error) { return s.take(ctx, true) }
+
+func (s *Service) take(ctx context.Context, mayLackSlots bool) (*Snapshot, error) {
 	began, absent := time.Now(), absences{}
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
-		snap := &Snapshot{ID: ID(rand.Uint64()), Ring: s.router.Ring(), service: s}
+		snap := &Snapshot{ID: ID(rand.Uint64()), Ring: s.router.Ring(), service: s, mayLackSlots: mayLackSlots}
 		if len(snap.Ring.Members()) == 0 {
 			return nil, ring.ErrLoading
 		}
@@ -99,7 +105,7 @@ func (s *Snapshot) runSteps(ctx context.Context, absent absences) error {
 		return err
 	}
 	readQuorum := func(width int) int { return s.service.router.ReadQuorum(0, width) }
-	if short := slotsWithoutQuorum(s.Ring, s.Missing, readQuorum); len(short) > 0 {
+	if short := slotsWithoutQuorum(s.Ring, s.Missing, readQuorum); len(short) > 0 && !s.mayLackSlots {
 		return &NoQuorumError{Slots: short, Missing: s.Missing}
 	}
 	if err := s.runStep(ctx, message{step: stepPause, id: s.ID, members: s.Ring.Names()}); err != nil {

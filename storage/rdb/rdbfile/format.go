@@ -2,6 +2,8 @@ package rdbfile
 
 import (
 	"errors"
+	"strconv"
+	"strings"
 	"time"
 )
 
@@ -106,6 +108,15 @@ type Promise struct {
 	Missing []string `json:"missing,omitempty"` // the members that were not read
 	Reason  string   `json:"reason,omitempty"`  // why it is not of one moment
 	Site    string   `json:"site,omitempty"`    // the one of several sites for whose writes the promise holds
+	Lacks   []string `json:"lacks,omitempty"`   // all ranges of slots that had no read quorum, as in "0-63"
+}
+
+// IsPartial reports whether the backup lacks slots. Its header says so already.
+func (p Promise) IsPartial() bool { return len(p.Lacks) > 0 }
+
+// LackingSlots lists the slots that the backup lacks, safely for a terminal.
+func (p Promise) LackingSlots() string {
+	return strings.Trim(strconv.Quote(strings.Join(p.Lacks, ", ")), `"`)
 }
 
 // Key is what a file says about a key besides its value.

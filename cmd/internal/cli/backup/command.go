@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/coordinator/backup/destination"
+	"github.com/dynaring/dynaring/resp/rdbsync"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
@@ -35,7 +36,8 @@ redis-server 7.0 and Valkey load. It gets its name only when it is whole. TARGET
   dynaring backup backups/ -a 127.0.0.1:7001 --verify   make one, and read it back
   dynaring backup backups/ --verify                     only read the newest back
 
-The exit code is 0 if all that was asked for is done, and 1 otherwise.`
+The exit code is 0 if all that was asked for is done, 3 if the backup is partial,
+and 1 otherwise.`
 
 var (
 	errNoTarget = errors.New("name one file, folder, s3://BUCKET/PREFIX, or - for standard output: " +
@@ -51,7 +53,7 @@ type command struct {
 	node         connect.Flags
 	s3           destination.S3Options
 	verify, gzip bool
-	rdbVersion   int // 0: the node's default
+	file         rdbsync.Options
 }
 
 // Command returns `dynaring backup`. commandLine is the program's arguments.
@@ -62,8 +64,9 @@ func Command(out cli.Output, commandLine []string) *ffcli.Command {
 	c.s3.Register(fs)
 	fs.BoolVar(&c.verify, "verify", false, "read the backup back; without -a, read an existing one and make none")
 	fs.BoolVar(&c.gzip, "gzip", false, "gzip the new file in a folder or prefix")
+	fs.BoolVar(&c.file.Partial, "partial", false, "if some slots have no read quorum, save what is left, marked as partial")
 	fs.Func("rdb-version", "`NUMBER` 10 (the default), or 12: Redis 7.4 and later load the expiries of hash fields, Valkey nothing", c.setRDBVersion)
-	groups := []cli.FlagGroup{{Title: "Backup", Flags: []string{"verify", "gzip", "rdb-version"}}, connect.Group, {Title: "S3", Flags: destination.S3Flags}}
+	groups := []cli.FlagGroup{{Title: "Backup", Flags: []string{"verify", "gzip", "partial", "rdb-version"}}, connect.Group, {Title: "S3", Flags: destination.S3Flags}}
 	return &ffcli.Command{
 		Name: "backup", ShortUsage: "dynaring backup TARGET [-a HOST:PORT] [--verify]",
 		ShortHelp: "Save a cluster to a file, a folder or S3, or verify a backup.", LongHelp: help,
@@ -91,8 +94,8 @@ func Command(out cli.Output, commandLine []string) *ffcli.Command {
 }
 
 func (c *command) setRDBVersion(text string) error {
-	c.rdbVersion, _ = strconv.Atoi(text)
-	return rdbfile.CheckVersion(c.rdbVersion)
+	c.file.Version, _ = strconv.Atoi(text)
+	return rdbfile.CheckVersion(c.file.Version)
 }
 
 var nodeFlag = regexp.MustCompile(`^--?` + cli.AddrFlag + `($|=)`)

@@ -62,6 +62,9 @@ func (o output) create(ctx context.Context, h rdbfile.Header, estimate int64) (_
 		}
 		name = destination.NewName(cluster, "", h.Time, destination.Manual) + o.suffix
 	}
+	if h.Promise.IsPartial() {
+		name = destination.PartialName(name)
+	}
 	upload, err := o.folder.Create(ctx, name, estimate)
 	return upload, name, err
 }

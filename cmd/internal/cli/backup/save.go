@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
 	"github.com/dynaring/dynaring/coordinator/backup/destination"
+	"github.com/dynaring/dynaring/resp/rdbsync"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
@@ -26,7 +27,7 @@ func (c *command) makeBackup(ctx context.Context, target string) error {
 	if err != nil {
 		return err
 	}
-	s := &saver{output: out, rdbVersion: c.rdbVersion, meter: progress.Start(c.Stderr, "backing up", progress.Keys)}
+	s := &saver{output: out, file: c.file, meter: progress.Start(c.Stderr, "backing up", progress.Keys)}
 	defer s.meter.Stop()
 	if err := s.saveWithFailover(ctx, node); err != nil {
 		return failure(ctx, noBackup, err)
@@ -40,14 +41,14 @@ func (c *command) makeBackup(ctx context.Context, target string) error {
 	}
 	took := s.meter.Stop()
 	printSummary(c.Stderr, fmt.Sprintf("%s %s in %s.", done, out.path(s.name), progress.Duration(took)), s.summary)
-	return nil
+	return exitCodeOf(s.summary)
 }
 
 // saver makes one backup, in one or more attempts.
 type saver struct {
-	output     output
-	rdbVersion int
-	meter      *progress.Meter
+	output output
+	file   rdbsync.Options
+	meter  *progress.Meter
 
 	name    string // in the output's folder
 	summary rdbfile.Summary
@@ -62,7 +63,7 @@ type nodeError struct {
 // saveFrom makes one attempt. The node must belong to the cluster, if its id is known.
 func (s *saver) saveFrom(ctx context.Context, node connect.Target, c cluster) error {
 	s.meter.Begin("backing up", progress.Keys)
-	stream, err := node.FetchRDB(ctx, s.rdbVersion)
+	stream, err := node.FetchRDB(ctx, s.file)
 	if err != nil {
 		return nodeError{error: err}
 	}

@@ -10,13 +10,18 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
 // printSummary says what a backup holds, and what it promises.
 func printSummary(w io.Writer, headline string, s rdbfile.Summary) {
+	if s.Promise.IsPartial() {
+		headline += " It is PARTIAL."
+	}
 	progress.Summary(w, headline,
+		"LACKS slots", s.Promise.LackingSlots(),
 		"holds", describeContents(s),
 		"databases", describeDatabases(s.Databases),
 		"size", progress.Size(s.Bytes)+", uncompressed",
@@ -26,6 +31,14 @@ func printSummary(w io.Writer, headline string, s rdbfile.Summary) {
 		"promise", describePromise(s),
 		"warning", describeWarnings(s),
 	)
+}
+
+// exitCodeOf keeps a script from taking a partial backup for a complete one.
+func exitCodeOf(s rdbfile.Summary) error {
+	if s.Promise.IsPartial() {
+		return cli.ExitPartial
+	}
+	return nil
 }
 
 func describeContents(s rdbfile.Summary) string {

@@ -28,7 +28,7 @@ func (c *command) verifyExisting(ctx context.Context, target string) error {
 		return failure(ctx, source.Path+" is not verified", err)
 	}
 	printSummary(c.Stderr, fmt.Sprintf("Verified the existing backup %s in %s.", source.Path, progress.Duration(took)), summary)
-	return nil
+	return exitCodeOf(summary)
 }
 
 func (c *command) openSource(ctx context.Context, target string) (*destination.Source, error) {

@@ -14,14 +14,14 @@ const rdbStallTimeout = 30 * time.Second
 
 // FetchRDB asks the node for an RDB file of its cluster, as redis-cli --rdb does. The reader ends
 // with [io.EOF] only after the whole file, and fails when ctx ends. The node's reason for not
-// sending the file, or the rest of it, is a [ReplyError]. version is that of RDB; 0: the default.
-func (t Target) FetchRDB(ctx context.Context, version int) (io.ReadCloser, error) {
+// sending the file, or the rest of it, is a [ReplyError].
+func (t Target) FetchRDB(ctx context.Context, o rdbsync.Options) (io.ReadCloser, error) {
 	conn, err := t.Dial(ctx)
 	if err != nil {
 		return nil, err
 	}
 	r := &rdbReader{conn: conn, release: context.AfterFunc(ctx, func() { conn.Close() })}
-	if r.Reader, err = rdbsync.FetchVersion(stall.Conn{Conn: conn, Timeout: rdbStallTimeout}, version); err != nil {
+	if r.Reader, err = rdbsync.FetchWith(stall.Conn{Conn: conn, Timeout: rdbStallTimeout}, o); err != nil {
 		r.Close()
 		return nil, err
 	}

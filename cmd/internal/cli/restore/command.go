@@ -30,7 +30,8 @@ const help = `The cluster may have any size, and keeps serving. SOURCE is one of
   dynaring restore backups/ -a 127.0.0.1:7001 --match 'user:*' --dry-run
 
 Keys that are equal are skipped, so an interrupted restore can be run again.
-The exit code is 0 if everything selected is restored, and 1 otherwise.`
+The exit code is 0 if everything selected is restored, 3 if that came from a
+partial backup, and 1 otherwise.`
 
 var errNoSource = errors.New("name one file, folder, s3://BUCKET/PREFIX, or - for standard input: " +
 	"dynaring restore dump.rdb -a HOST:PORT")
@@ -43,6 +44,7 @@ type options struct {
 	filter           filter
 	replace, dryRun  bool
 	functions, users bool
+	partial          bool
 }
 
 // Command returns `dynaring restore`.
@@ -57,8 +59,9 @@ func Command(out cli.Output) *ffcli.Command {
 	fs.BoolVar(&o.dryRun, "dry-run", false, "say what would happen, and write nothing")
 	fs.BoolVar(&o.functions, "functions", false, "restore functions in spite of --db or --match")
 	fs.BoolVar(&o.users, "users", false, "restore the users too, after the keys")
+	fs.BoolVar(&o.partial, "partial", false, "accept a backup that lacks slots")
 	groups := []cli.FlagGroup{
-		{Title: "Restore", Flags: []string{"db", "match", "replace", "dry-run", "functions", "users"}},
+		{Title: "Restore", Flags: []string{"db", "match", "replace", "dry-run", "functions", "users", "partial"}},
 		connect.Group, {Title: "S3", Flags: destination.S3Flags},
 	}
 	return &ffcli.Command{

@@ -70,6 +70,9 @@ func run(ctx context.Context, o options, source string, stderr io.Writer) error 
 	if err == nil && !j.report.isComplete() {
 		return cmp.Or[error](j.refusal, cli.ExitCode(1))
 	}
+	if err == nil && j.report.lacks != "" {
+		return cli.ExitPartial
+	}
 	return err
 }
 

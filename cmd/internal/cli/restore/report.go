@@ -21,6 +21,7 @@ type report struct {
 	isLog  bool
 	isCut  bool // the log ends within a command
 	taken  time.Time
+	lacks  string // the slots that a partial backup lacks
 
 	hasFilter bool   // without one, only the bookkeeping of a copy is left out
 	evicted   string // see [endpoint.EvictionWatch.Problem]
@@ -84,6 +85,7 @@ func (r *report) print(w io.Writer, took time.Duration, err error) {
 		"NOT restored", countIf(r.Existing, "key", " with other contents in the cluster: --replace overwrites"),
 		"NOT restored", joinParts(countIf(r.Failed, "key", ""), countIf(r.LibrariesFailed, "function library", ""),
 			countIf(r.failedUsers, "user", ""), countIf(r.failedCommands, "command", "")),
+		"LACKS slots", r.lacks,
 		"EVICTED", r.evicted,
 		"without siblings", countIf(r.SiblingsDropped, "key", ": only the newest value is restored"),
 	}
@@ -106,6 +108,8 @@ func (r *report) headline(took string, err error) string {
 		return fmt.Sprintf("The restore of %s STOPPED after %s. What is restored stays, and another run skips it.", r.source, took)
 	case !r.isComplete():
 		return fmt.Sprintf("Restored %s only IN PART, in %s.", r.source, took)
+	case r.lacks != "":
+		return fmt.Sprintf("Restored the PARTIAL backup %s in %s.", r.source, took)
 	}
 	return fmt.Sprintf("Restored %s in %s.", r.source, took)
 }

@@ -38,6 +38,9 @@ func (j *job) restoreSnapshot(ctx context.Context, name string) error {
 	if err != nil {
 		return j.explainFile(err)
 	}
+	if j.report.lacks = r.Header().Promise.LackingSlots(); j.report.lacks != "" && !j.partial {
+		return fmt.Errorf("%s is a PARTIAL backup, which lacks the slots %s: add --partial to restore what it has", source.Path, j.report.lacks)
+	}
 	if keys == 0 {
 		keys = r.Header().Keys
 	}
