@@ -55,7 +55,7 @@ func (a *Auditor) Observe(name string, kind uint8, body []byte) {
 	}
 	if kind == peer.KindRows {
 		for slot, last, _, err := wire.DecodeRowsRequest(body); err == nil && slot <= last; slot++ {
-			if isOutsider(slot) {
+			if a.store.Slot(slot).Cells > 0 && isOutsider(slot) {
 				a.store.Escapes.Add([]uint16{slot})
 			}
 		}
