@@ -71,7 +71,9 @@ const keysPerSlot = 20
 
 func (g *growthRun) loadData() {
 	g.totalOf(func() {
-		g.want("n1", evalIncr+"first", "(integer) 1") // all members get a new script, once
+		for _, node := range g.Names() { // a leader that is sent an unknown script asks all members for it, once
+			g.want(node, evalIncr+"first", "(integer)")
+		}
 		for _, tag := range g.tags {
 			g.each("n1", keysPerSlot*g.data, fmt.Sprintf("SET {%s}# value%095s", tag, tag))
 		}
