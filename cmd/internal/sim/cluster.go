@@ -61,6 +61,8 @@ type Options struct {
 	// DiskSize, unless it is nil, returns the size of a new node's disk; 0: it is never full. All nodes then
 	// compact after deletes, as real ones do.
 	DiskSize func(name string) int64
+	// RealCaches gives no node a tinyCache.
+	RealCaches bool
 	// Lying disks acknowledge syncs of a log without doing them.
 	Lying bool
 	// Older, if not 0, makes every second node start as an earlier release, which speaks the
@@ -208,7 +210,7 @@ func (c *Cluster) run(n *Node) error {
 
 		CrashOnPanic: true, Knobs: k,
 	}
-	if (c.opts.Seed+uint64(slices.Index(c.order, n.Name)))%3 != 0 {
+	if !c.opts.RealCaches && (c.opts.Seed+uint64(slices.Index(c.order, n.Name)))%3 != 0 {
 		deps.RowCacheBytes = tinyCache
 	}
 	if c.opts.DiskSize != nil {

@@ -95,7 +95,7 @@ func inGrowthRun(t *testing.T, size growthSize, test func(*growthRun)) {
 	simulate(t, func(t *testing.T) {
 		g := &growthRun{siteRun: &siteRun{t: t, clients: map[string]*Client{}}, growthSize: size, tap: new(tap), rows: map[string]float64{}}
 		g.tags = unscrubbedTags(requestsPerNode * size.members)
-		g.Cluster = NewCluster(Options{Seed: *simSeed, Listed: 3, WrapPeerConn: g.tap.wrap, Configure: func(_ string, cfg *config.Config) {
+		g.Cluster = NewCluster(Options{Seed: *simSeed, Listed: 3, Tables: true, RealCaches: true, WrapPeerConn: g.tap.wrap, Configure: func(_ string, cfg *config.Config) {
 			cfg.SentinelAddr, cfg.HintLimit = sentinelOf(cfg.Addr), 1
 			cfg.Backups.To, cfg.Backups.Schedule = backups, "off"
 			for i := range min(size.members, maxFirstNodes) {

@@ -57,7 +57,7 @@ var growthCases = []growthCase{
 	{"DBSIZE", withMembers, request("DBSIZE", "(integer)")},
 	{"an idle node's minute with max-data", constant, (*growthRun).measureIdleWithBound},
 	{"SET with max-data", constant, request("SET {#}0 bounded", "OK")},
-	{"repair after a restart", withPairs | withData, (*growthRun).measureRepair},
+	{"repair after a restart", withPairs, (*growthRun).measureRepair},
 	{"join", withPairs | withData, (*growthRun).measureJoin},
 	{"leave", withPairs | withData, (*growthRun).measureLeave},
 	{"an idle node's minute with caching clients", constant, (*growthRun).measureIdleWithTracking},
@@ -142,18 +142,22 @@ func (g *growthRun) measureIdleWithTracking() cost {
 
 // excesses describes the counts that have grown more from one size to another than the law allows.
 func (law growthLaw) excesses(from, to growthSize, was, is cost) (all []string) {
-	factor := float64(growthFactor)
+	factor, talk := float64(growthFactor), 1.0
 	if law&withMembers != 0 {
 		factor *= float64(to.members-1) / float64(from.members-1)
 	}
 	if law&withPairs != 0 {
-		factor *= float64(to.members*(to.members-1)) / float64(from.members*(from.members-1))
+		talk = float64(to.members*(to.members-1)) / float64(from.members*(from.members-1))
 	}
 	if law&withData != 0 {
 		factor *= float64(to.data) / float64(from.data)
 	}
 	for i, name := range countNames {
-		if is[i] > factor*max(0, was[i])+growthSlack[i] {
+		limit := factor * max(0, was[i])
+		if i != costRows || law&withData != 0 { // news read no rows, but a few full slots move unevenly
+			limit *= talk
+		}
+		if is[i] > limit+growthSlack[i] {
 			all = append(all, fmt.Sprintf("%s grow from %.1f at %v to %.1f at %v", name, was[i], from, is[i], to))
 		}
 	}
