@@ -27,6 +27,7 @@ type waiter struct {
 	served bool // it has its element, and is about to leave
 	held   bool // its last attempt was held back, and it has not been woken since
 	pinned bool // it pops from this key and no other, so its elements may be skipped
+	burst  bool // it was woken in a large burst, and may be skipped also when few of that are left
 	from   *clientNode
 	tried  uint64      // 1 + the queue's changes when it was last woken; 0: it never was
 	seen   Fingerprint // of a stream reader: the state in which it was woken, or which had nothing for it
@@ -97,7 +98,7 @@ func (q *queue) wakeConsumers(wake func(*waiter)) {
 			due = empty || !undecided && hasShare && q.reserved < MaxReserved
 		}
 		if due && !w.woken {
-			w.tried, w.held = q.changes+1, false
+			w.tried, w.held, w.burst = q.changes+1, false, q.isLarge(q.state.Len)
 			q.reserved += int(w.Most)
 			wake(w)
 		}

@@ -19,9 +19,9 @@ import (
 const maxInSequence = 8
 
 // holdsBack reports whether later clients have to wait for w, while the key has n elements.
-func (q *queue) holdsBack(w *waiter, n int) bool {
-	return !w.pinned || !q.skipsAlways && min(n, len(q.waiting)) <= maxInSequence
-}
+func (q *queue) holdsBack(w *waiter, n int) bool { return !w.pinned || !w.burst && !q.isLarge(n) }
+
+func (q *queue) isLarge(n int) bool { return q.skipsAlways || min(n, len(q.waiting)) > maxInSequence }
 
 // Turn is what a client's attempt to pop tells the leader. The zero Turn comes before all clients
 // that wait.
