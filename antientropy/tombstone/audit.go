@@ -41,7 +41,7 @@ type Auditor struct {
 
 	mu     sync.Mutex // orders the changes of roster with the ends of audits, and guards contact.last
 	roster atomic.Pointer[roster]
-	synced atomic.Int64 // the uptime before the last sync for a report
+	synced atomic.Int64 // the drops that have touched their keys before this uptime are on disk
 }
 
 // NewAuditor returns an Auditor. All requests to and from peers must pass its Observe.
@@ -110,6 +110,7 @@ func (a *Auditor) Serve(req *peer.Request, body []byte) {
 
 // report returns this node's report, once no crash can bring back a copy that it leaves out.
 func (a *Auditor) report(r *roster) (escape.Report, error) {
+	began := a.store.Uptime()
 	report := escape.Report{Keys: a.store.Pins().All(), Idle: map[uint64]time.Duration{}}
 	hints := slices.Concat(a.store.HintAccounts().All(), a.store.HintAccounts().Sites())
 	hints = slices.DeleteFunc(hints, (*hint.Owner).IsEmpty)
@@ -130,11 +131,14 @@ func (a *Auditor) report(r *roster) (escape.Report, error) {
 		}
 	}
 	a.mu.Unlock()
-	if time.Duration(a.synced.Load()) < a.store.Pins().LastTouch()+pin.QuietPeriod {
+	if time.Duration(a.synced.Load()) <= a.store.Pins().LastTouch() {
 		if err := a.store.Sync(); err != nil {
 			return escape.Report{}, err
 		}
-		a.synced.Store(int64(now))
+		if len(report.Slots) > 0 { // a drop may have touched its key, and not be stored yet
+			began -= pin.QuietPeriod
+		}
+		a.synced.Store(int64(began))
 	}
 	return report, nil
 }
