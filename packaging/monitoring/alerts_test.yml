@@ -123,6 +123,11 @@ tests:
       - {series: 'dynaring_most_siblings{instance="1",cluster_id="a1",key="key \"cart\" in database 0"}', values: 40+1x5 stale}
       - {series: 'dynaring_most_siblings{instance="2",cluster_id="a1",key="key \"other\" in database 0"}', values: 32x5 stale}
       - {series: 'dynaring_most_siblings{instance="3",cluster_id="a1"}', values: 0x10}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="DynaringManySiblings",cluster_id="a1"}', value: 1}
     alert_rule_test:
       - eval_time: 5m
         alertname: DynaringManySiblings
