@@ -61,6 +61,8 @@
 //	unconfirmed                the one-phase commits that no second node holds yet
 //	keyage                     for how long each key has been unchanged
 //	pin                        the keys whose tombstones must stay, as an old copy may exist
+//	escape                     the keys of which other nodes than their owners may have copies
+//	mortal                     the index of the cells that are dead, or die next
 //	damage, disktime, panics   corrupt rows, disk latency, containment of panics
 //	knobs                      the thresholds and fast paths that the simulation varies
 //	budget                     the memory that one request may take; group_cost.go counts it
