@@ -150,7 +150,7 @@ func (m *testNode) start() {
 		t.Fatal(err)
 	}
 	m.clock = hlc.NewClock(nil)
-	m.Replica = replica.New(replica.Options{Store: m.store, Clock: m.clock, CacheBytes: 4 << 20, HintLimit: m.limit})
+	m.Replica = replica.New(replica.Options{Store: m.store, Clock: m.clock, CacheBytes: 16 << 20, HintLimit: m.limit})
 	m.host = m.all.net.Host(m.name, m.name)
 	listener, err := m.host.Listen(m.addr())
 	if err != nil {

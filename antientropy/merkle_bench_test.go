@@ -50,3 +50,32 @@ func BenchmarkRepairOneInAMillion(b *testing.B) {
 	}
 	b.ReportMetric(float64(o.wire()-sent), "wire-B/full")
 }
+
+// One of three owners of three million cells misses 10,000 writes, half of them to new keys. This counts the rows
+// that all three read until they converge.
+func BenchmarkRepairMissedWrites(b *testing.B) {
+	const cells, missed = 3_000_000, 10_000
+	o, minter := startCluster(b, 3), newMinter(102)
+	defer o.close()
+	o.load(cells)
+	o.awaitInSync(5 * time.Minute)
+	written, rows := 0, 0
+	for b.Loop() {
+		o.nodes[2].halt()
+		for range missed {
+			written++
+			k := testKey(written*7919%cells + written%2*cells)
+			cur, err := o.nodes[0].Get(k)
+			if err != nil {
+				b.Fatal(err)
+			}
+			putAll(o.nodes[:2], []wire.KeyedCell{{Key: k, Cell: minter.write(b, cur, version.Write{Value: []byte("other")})}})
+		}
+		o.nodes[2].start()
+		rows -= o.rowsRead()
+		o.awaitInSync(5 * time.Minute)
+		o.checkConverged()
+		rows += o.rowsRead()
+	}
+	b.ReportMetric(float64(rows)/float64(b.N), "rows/op")
+}
