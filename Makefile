@@ -211,6 +211,7 @@ bench: headline ## All figures of docs/reference/performance.md, and the slow op
 	bin/bench -unsynced -uncached 16 -times 100
 	bin/bench -unsynced -sites -only catch-up -cut 40s
 	bin/bench -unsynced -join 10000
+	bin/bench -moves 4800
 	bin/bench -endurance $(DURATION) -charts docs/images
 
 scale: ## Count the work of simulated clusters of SIZES (members x data), and print the table of docs/design/growth.md

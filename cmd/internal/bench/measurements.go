@@ -68,6 +68,7 @@ var measurements = []measurement{
 	{"fill", true, long, operations.Fill, "measure how steadily empty clusters take so many new `keys`"},
 	{"backup", true, long, operations.Backup, "measure backup and restore of so many `keys`: time, memory, and what clients feel"},
 	{"join", true, long, operations.Join, "measure how fast a node joins three that hold so many `MiB` (less if the disk lacks room)"},
+	{"moves", true, long, operations.Moves, "measure and check a wiped disk, a join and a leave under load, with so many `MiB` on each node"},
 	{"refill", false, long, operations.Refill, "measure what clients feel while a wiped node is refilled"},
 	{"repair", true, long, operations.Repair, "measure memory, a restart, and the repair of scattered missed writes among so many `keys`"},
 	{"space", true, long, operations.Space, "measure how soon disk space comes back after so many `MiB` were deleted, trimmed or have expired"},
