@@ -28,8 +28,8 @@ func (a commands) preflightCommand() *ffcli.Command {
 	c.LongHelp = `It fails while stopping one more node could cost a quorum: a member is down, is not
 reached by all others, cannot serve, or has yet to catch up. With --nodes or --zone, it
 looks only at the slots of those members, which are to stop together.`
-	c.FlagSet.StringVar(&p.nodes, "nodes", "", "`NAME,…` the members that are to stop")
-	c.FlagSet.StringVar(&p.zone, "zone", "", "`ZONE` whose members are to stop")
+	c.FlagSet.Func("nodes", "`NAME,…` the members that are to stop", setOnce(&p.nodes))
+	c.FlagSet.Func("zone", "`ZONE` whose members are to stop", setOnce(&p.zone))
 	c.FlagSet.DurationVar(&p.wait, "wait", 0, "`DURATION` how long to wait for it; 0s: ask once")
 	c.FlagSet.BoolVar(&p.skipUnreachable, "skip-unreachable", false,
 		"succeed if no node answers, or none can serve every key:\nthe restart may be the repair")
@@ -52,6 +52,17 @@ looks only at the slots of those members, which are to stop together.`
 		})
 	})
 	return c
+}
+
+// setOnce refuses a second value and an empty one, with which the check would leave out members that are to stop.
+func setOnce(to *string) func(string) error {
+	return func(value string) error {
+		if *to != "" || value == "" {
+			return errors.New("give it once, and with a value; --nodes takes several names with commas")
+		}
+		*to = value
+		return nil
+	}
 }
 
 // preflight is one run of the command.

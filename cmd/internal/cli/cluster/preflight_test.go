@@ -119,3 +119,14 @@ func TestPreflightOfSomeMembers(t *testing.T) {
 		}
 	}
 }
+
+// Flags that would hide some of the members from the check are refused.
+func TestPreflightTakesEachFlagOnce(t *testing.T) {
+	for args, ok := range map[string]bool{"--nodes n1,n3 --zone a": true, "--nodes n1 --nodes n3": false, "--zone a --zone b": false, "--zone=": false} {
+		flags := commands{}.preflightCommand().FlagSet
+		flags.SetOutput(new(strings.Builder))
+		if err := flags.Parse(strings.Fields(args)); (err == nil) != ok {
+			t.Errorf("%s: %v", args, err)
+		}
+	}
+}
