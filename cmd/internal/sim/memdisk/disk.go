@@ -264,7 +264,16 @@ func (f *diskFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs
 }
 
 func (f *diskFS) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return f.open(newname, false, func() (vfs.File, error) { return f.FS.ReuseForWrite(oldname, newname, c) })
+	return f.open(newname, false, func() (vfs.File, error) {
+		defer f.excludeClones()()
+		return f.FS.ReuseForWrite(oldname, newname, c)
+	})
+}
+
+// excludeClones is for the operations in which a MemFS takes its read lock twice. A CrashClone in between would deadlock.
+func (f *diskFS) excludeClones() (release func()) {
+	f.disk.mu.Lock()
+	return f.disk.mu.Unlock
 }
 
 func (f *diskFS) OpenDir(name string) (vfs.File, error) {
@@ -277,8 +286,9 @@ func (f *diskFS) OpenDir(name string) (vfs.File, error) {
 
 func (f *diskFS) Link(oldname, newname string) error {
 	return f.change(true, func() error {
+		release := f.excludeClones()
 		err := f.FS.Link(oldname, newname)
-		if err == nil {
+		if release(); err == nil {
 			f.grow(f.sizeOf(newname)) // the file counts twice, until one of its names is removed
 		}
 		return err
