@@ -26,7 +26,6 @@ const blobKeys = 24
 func blobValue(key, round int) string {
 	value := make([]byte, DefaultBlobBytes+key*997)
 	rand.NewChaCha8([32]byte{byte(key), byte(round)}).Read(value)
-	value[0] = 0 // no format of a cell, so the store takes it for no outline
 	return string(value)
 }
 

@@ -290,7 +290,7 @@ func TestCompactionsGiveWay(t *testing.T) {
 	value := make([]byte, size)
 	random := rand.NewChaCha8([32]byte{})
 	for i := range 3 * keys {
-		random.Read(value[1:]) // the first byte must not make it an outline
+		random.Read(value)
 		put(t, s, fmt.Sprint("k", i%keys), string(value), false)
 	}
 	free(1 << 20)

@@ -121,7 +121,10 @@ func IsHead(encoded []byte) bool {
 }
 
 // IsSiblingOutline reports whether an encoded cell is an outline of siblings.
-func IsSiblingOutline(b []byte) bool { return len(b) > 0 && b[0]&omitsValues != 0 }
+func IsSiblingOutline(b []byte) bool {
+	return len(b) >= offsetMeta && (b[0] == formatCell|omitsValues || b[0] == formatLongClock|omitsValues) &&
+		int64(binary.LittleEndian.Uint32(b[offsetLength:])) <= int64(len(b)-offsetMeta)
+}
 
 // IsOutline reports whether an encoding ends right after the length of its first value, or is an outline of siblings.
 func IsOutline(b []byte) bool {

@@ -162,10 +162,7 @@ func (d *decoder) base(t *Contribution) {
 
 // DecodeOutline decodes the OutlineBytes of a string that is not empty. The outline aliases b.
 func DecodeOutline(b []byte) (*Cell, error) {
-	if len(b) < offsetMeta {
-		return nil, fmt.Errorf("%w: an outline of %d bytes", ErrCorrupt, len(b))
-	}
-	end := int(min(offsetMeta+int64(binary.LittleEndian.Uint32(b[offsetLength:])), int64(len(b))))
+	end := offsetMeta + int(binary.LittleEndian.Uint32(b[offsetLength:]))
 	prefix, n := binary.Uvarint(b[end:]) // of the value: its length plus 1
 	c, err := DecodeCell(slices.Concat(b[:end], []byte{1}))
 	if err != nil || n != len(b)-end || prefix < 2 || prefix > math.MaxUint32 || c.Collection != nil || len(c.Contributions) > 0 || len(c.Versions) != 1 {
