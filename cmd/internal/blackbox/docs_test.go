@@ -164,6 +164,9 @@ var pagesWithExamples = []string{
 	"docs/guide/transactions.md", "docs/guide/scripts.md", "docs/guide/clients.md", "docs/operate/users.md",
 }
 
+// slowReply matches the line that redis-cli adds to a reply that has taken over half a second.
+var slowReply = regexp.MustCompile(`(?m)^\(\d+\.\d+s\)\r?\n`)
+
 // TestDocuments runs the examples of the manual, and compares their output with what it shows.
 func TestDocuments(t *testing.T) {
 	t.Parallel()
@@ -177,7 +180,7 @@ func TestDocuments(t *testing.T) {
 			c := startCluster(t, 3)
 			for _, b := range all {
 				t.Run(fmt.Sprintf("%s:%d", b.language, b.line), func(t *testing.T) {
-					if got := b.run(t, c); normalised(got) != normalised(b.prints) {
+					if got := slowReply.ReplaceAllString(b.run(t, c), ""); normalised(got) != normalised(b.prints) {
 						t.Errorf("%s:%d prints\n%s\nand the document says\n%s", path, b.line, got, b.prints)
 					}
 				})
