@@ -80,7 +80,7 @@ func TestValidateNamesWhatToChange(t *testing.T) {
 		"addresses go in --join":  func(c *Config) { c.FirstNodes = []string{"n1:7379"} },
 		"separated by commas":     func(c *Config) { c.FirstNodes = []string{"n1 n2"} },
 		"not where they are":      func(c *Config) { c.FirstNodes = []string{"n1", "n2"} },
-		"has 65 names":            func(c *Config) { c.FirstNodes = make([]string, 65) },
+		"has 101 names":           func(c *Config) { c.FirstNodes = make([]string, 101) },
 		"set --advertise-host":    func(c *Config) { c.Addr, c.ClusterSecret = "0.0.0.0:7001", "s" },
 		"the same --cluster":      func(c *Config) { c.GossipAddr = "192.0.2.1:8001" },
 		"belong together":         func(c *Config) { c.TLSKey = "key.pem" },
