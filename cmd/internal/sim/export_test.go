@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -337,7 +338,7 @@ func TestExportOutlivesAMember(t *testing.T) {
 			r.must(r.Crash(name, false, 0))
 		}
 		cut, err := io.ReadAll(stream)
-		if err == nil || !strings.HasPrefix(err.Error(), "NOQUORUM") || !strings.Contains(err.Error(), " slots (") {
+		if err == nil || !strings.HasPrefix(err.Error(), "NOQUORUM") || !regexp.MustCompile(` slots? \(\d`).MatchString(err.Error()) {
 			r.t.Errorf("without four members, the transfer ends with %v", err)
 		}
 		if _, err := rdbfile.Verify(bytes.NewReader(cut)); err == nil {
