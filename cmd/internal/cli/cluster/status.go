@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
-	"strconv"
 	"time"
 
 	"github.com/peterbourgon/ff/v3/ffcli"
@@ -171,35 +169,4 @@ func askNewest(ctx context.Context, t connect.Target) (report.Status, error) {
 	}
 	s.Unasked = newer.Name
 	return s, nil
-}
-
-func (a commands) historyCommand() *ffcli.Command {
-	c, node := nodeCommand("history", "[-a HOST:PORT]", "Show the membership history.")
-	c.Exec = withTarget(node, func(ctx context.Context, t connect.Target) error {
-		client := t.Client(adminTimeout)
-		defer client.Close()
-		ctx, cancel := context.WithTimeout(ctx, adminTimeout)
-		defer cancel()
-		return t.Explain(printHistory(ctx, client, a.Stdout))
-	})
-	return c
-}
-
-func printHistory(ctx context.Context, client *redis.Client, w io.Writer) error {
-	reply, err := client.Do(ctx, "DCLUSTER", "HISTORY").Result()
-	if err != nil {
-		return err
-	}
-	events, err := report.ParseRecords(reply)
-	if err != nil {
-		return err
-	}
-	for _, event := range events {
-		for i, p := range event {
-			if ms, err := strconv.ParseInt(report.Text(p.Value), 10, 64); p.Key == "time" && err == nil {
-				event[i].Value = time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
-			}
-		}
-	}
-	return table(w, events)
 }

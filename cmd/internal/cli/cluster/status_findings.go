@@ -93,17 +93,22 @@ func (p statusPrinter) printFinding(prefix string, f report.Finding) {
 
 // printWrapped prints a text after a prefix, and breaks it between words to fit the terminal.
 func (p statusPrinter) printWrapped(prefix, text string) {
+	fmt.Fprintln(p.w, wrapText(prefix+text, indent, p.width))
+}
+
+// wrapText breaks a text between words to fit a width other than 0. Further lines begin with margin.
+func wrapText(text, margin string, width int) string {
+	var lines []string
 	words := strings.Split(text, " ")
-	line := prefix + words[0]
+	line := words[0]
 	for _, word := range words[1:] {
-		if p.width > 0 && len(line)+1+len(word) > p.width {
-			fmt.Fprintln(p.w, line)
-			line = indent + word
+		if width > 0 && word != "" && len(line)+1+len(word) > width {
+			lines, line = append(lines, strings.TrimRight(line, " ")), margin+word
 		} else {
 			line += " " + word
 		}
 	}
-	fmt.Fprintln(p.w, line)
+	return strings.Join(append(lines, line), "\n")
 }
 
 // progressBar draws a share from 0 to 1.
