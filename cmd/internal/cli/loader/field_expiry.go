@@ -41,6 +41,7 @@ func (l *Loader) allFieldsExpired(payload []byte) bool {
 // expireFields gives the fields of the temporary hash their expiries. It runs when all fields have
 // been stored and counted, and may run again.
 func (b *builder) expireFields(ctx context.Context) error {
+	done := 0
 	for piece, err := range b.spool.pieces() {
 		if err != nil {
 			return err
@@ -56,6 +57,8 @@ func (b *builder) expireFields(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
+		done += piece.Len()
+		b.report(b.spool.share(done) + " of expiries set")
 		b.link.noteProgress()
 	}
 	return nil

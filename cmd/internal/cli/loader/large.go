@@ -53,13 +53,17 @@ func temporaryName(slot uint16) string {
 }
 
 func (wr *writer) equalsLarge(ctx context.Context, w *write) (bool, error) {
+	defer wr.tally.reportLargeKey(w.Name, "")
 	var found Digest
+	compared := 0
 	horizon := wr.comparisonHorizon(w.spool.elements)
 	for piece, err := range ReadPieces(ctx, wr.link.conn, w.Name) {
 		if err != nil || piece.Kind != w.spool.kind {
 			return false, err
 		}
 		found.Add(piece.WithoutExpired(horizon))
+		compared += piece.Len()
+		wr.tally.reportLargeKey(w.Name, w.spool.share(compared)+" compared")
 		wr.link.allowBytes(maxBatchBytes)
 	}
 	wanted, err := w.spool.digest(horizon)
@@ -73,12 +77,14 @@ func (wr *writer) storeLarge(ctx context.Context, w *write) error {
 		return err
 	}
 	b := w.builder
+	defer b.report("")
 	if b.inPlace != nil {
 		return wr.storeInPlace(ctx, w)
 	}
 	again := b.complete
 	err := b.build(ctx)
 	if err == nil {
+		b.report("being renamed")
 		err = b.rename(ctx, &w.Key, wr.opts.Replace)
 	}
 	switch {
@@ -112,6 +118,7 @@ func (wr *writer) prepareBuilder(ctx context.Context, w *write) error {
 		return err
 	}
 	w.builder = &builder{link: wr.link, name: temporaryName(w.slot), typ: datatype.OfRDB(w.spool.kind), spool: w.spool, now: wr.Now}
+	w.builder.report = func(state string) { wr.tally.reportLargeKey(w.Name, state) }
 	if tight {
 		w.builder.name, w.builder.inPlace = string(w.Name), &inPlace{replace: wr.opts.Replace}
 	}
@@ -146,11 +153,12 @@ func (wr *writer) removeTemporary(ctx context.Context, db int, name string) {
 
 // builder fills one temporary key.
 type builder struct {
-	link  *link
-	name  string
-	typ   *datatype.Type
-	spool *spool
-	now   func() time.Time
+	link   *link
+	name   string
+	typ    *datatype.Type
+	spool  *spool
+	now    func() time.Time
+	report func(state string) // see Options.OnLargeKey
 
 	inPlace *inPlace // nil unless name is the key's own
 
@@ -254,6 +262,7 @@ func (b *builder) sendPieces(ctx context.Context) error {
 			return err
 		}
 		b.stored++
+		b.report(b.spool.share(int(b.length)) + " written")
 		b.link.noteProgress()
 	}
 	return nil

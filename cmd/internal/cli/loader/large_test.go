@@ -89,6 +89,24 @@ func TestLargeKeySurvivesABrokenConnection(t *testing.T) {
 	}
 }
 
+func TestLargeKeyReportsItsProgress(t *testing.T) {
+	t.Parallel()
+	target := startTarget(t)
+	key := target.sample("HSET k a 1 b 2 c 3 d 4,HPEXPIREAT k 4102444800000 FIELDS 2 a c")
+	key.Name = []byte("large")
+	var states []string
+	target.opts = Options{KeepEqual: true, OnLargeKey: func(_ []byte, state string) { states = append(states, state) }}
+	for _, want := range []string{
+		"50% written,100% written,50% of expiries set,100% of expiries set,being renamed,",
+		"100% compared,", // the key exists now
+	} {
+		states = nil
+		if err := target.load(&relay{}, key, false, false); err != nil || strings.Join(states, ",") != want {
+			t.Errorf("the states are %q (%v), want %q", states, err, want)
+		}
+	}
+}
+
 func restoresPending(c redcon.Command) bool {
 	if string(c.Args[0]) != "restore" {
 		return false
@@ -130,7 +148,8 @@ func TestLoadInPlaceWithoutTransactions(t *testing.T) {
 // testTarget is a node in this process.
 type testTarget struct {
 	*redis.Client
-	t *testing.T
+	t    *testing.T
+	opts Options
 }
 
 // tightDisk has no room to rename a key of minInPlaceBytes.
@@ -151,7 +170,7 @@ func startTarget(t *testing.T) testTarget {
 	for IsTransient(client.Incr(t.Context(), "ready").Err()) {
 		time.Sleep(minBackoff)
 	}
-	return testTarget{client, t}
+	return testTarget{Client: client, t: t}
 }
 
 func (n testTarget) sample(commands string) Key {
@@ -197,7 +216,8 @@ func (n testTarget) load(r *relay, key Key, inPlace, replace bool) (failure erro
 			running.Go(func() { r.pass(client, n.Options().Addr) })
 		}
 	})
-	addr, opts := listener.Addr().String(), Options{Replace: replace, OnFailure: func(f Failure) { failure = f.Err }}
+	addr, opts := listener.Addr().String(), n.opts
+	opts.Replace, opts.OnFailure = replace, func(f Failure) { failure = f.Err }
 	wr := writer{
 		Loader: &Loader{opts: opts, servers: &servers{dynaring: true}, tally: &tally{opts: opts}},
 		link:   &link{target: connect.Target{}.At(addr), addrs: []string{addr}},

@@ -41,6 +41,8 @@ type Options struct {
 	// These are called one at a time, and must not call the Loader.
 	OnFailure func(Failure)
 	OnKeys    func(n int) // n more keys are done, with whatever outcome
+	// OnLargeKey says how far a key is that takes many requests, as in "40% written". The last state of an attempt is "".
+	OnLargeKey func(key []byte, state string)
 }
 
 // Key is a key with its value.

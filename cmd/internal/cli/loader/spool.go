@@ -39,6 +39,11 @@ func newSpool(pieceBytes int) *spool { return &spool{pieceBytes: pieceBytes} }
 
 func (s *spool) isEmpty() bool { return !s.added }
 
+// share returns some elements as a percentage of the value's.
+func (s *spool) share(elements int) string {
+	return fmt.Sprintf("%d%%", min(100*elements/max(s.elements, 1), 100))
+}
+
 // hasExpired reports whether the value is a hash whose fields have all expired.
 func (s *spool) hasExpired(now int64) bool {
 	return s.expiring > 0 && s.expiring == s.elements && s.latest <= now

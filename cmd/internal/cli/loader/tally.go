@@ -76,3 +76,11 @@ func (t *tally) countFailure(f Failure) {
 		t.opts.OnKeys(1)
 	}
 }
+
+func (t *tally) reportLargeKey(key []byte, state string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.opts.OnLargeKey != nil {
+		t.opts.OnLargeKey(key, state)
+	}
+}

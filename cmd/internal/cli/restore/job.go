@@ -85,6 +85,7 @@ func (j *job) openLoader(ctx context.Context) (err error) {
 		OnModuleData:  func(what error) { j.report.notef("left out: %v", what) },
 		OnFailure:     j.nameFailure,
 		OnKeys:        func(n int) { j.meter.Add(int64(n)) },
+		OnLargeKey:    j.showLargeKey,
 	})
 	if err == nil && !j.loader.TargetIsDynaring() && !j.nodeIsNamed {
 		return fmt.Errorf("the server at the default address %s is not dynaring: name the target with -a HOST:PORT", j.target)
@@ -143,6 +144,14 @@ func (j *job) checkDatabases(ctx context.Context, highest int, advice string) er
 		return fmt.Errorf("%w%s", err, advice)
 	}
 	return err
+}
+
+// showLargeKey names the key last, because a terminal cuts off the end of the line.
+func (j *job) showLargeKey(key []byte, state string) {
+	if state != "" {
+		state += ": " + progress.Quote(key)
+	}
+	j.meter.SetStatus(state)
 }
 
 func (j *job) nameFailure(f loader.Failure) {
