@@ -113,7 +113,7 @@ func onFiles(kinds []string, args ...string) func(*labCluster) func() {
 }
 
 // No failure of one node is worse for the other nodes' clients than its death (invariant: gray failure). The test prints
-// the table of docs/design/failures.md.
+// a table of the results.
 func TestGrayFailure(t *testing.T) {
 	testenv.Long(t)
 	rows := make([]string, len(grayFaults))
@@ -124,7 +124,7 @@ func TestGrayFailure(t *testing.T) {
 				t.Run(f.name, func(t *testing.T) {
 					r, state := runGrayFault(t, nodes, f)
 					bar := dead
-					if f.name == oneLink { // nobody is ejected, and the slots change hands: the manual promises a third
+					if f.name == oneLink { // nobody is ejected, and the slots change hands: a third is enough
 						bar.Rate *= 2.0 / 3
 					}
 					if err := r.Check(bar); err != nil {

@@ -114,7 +114,7 @@ func overload(s *server) (end func()) {
 }
 
 // A fault that passes fails no request at any node, and costs little more than its own length (invariant: hiccups). The test
-// prints the table of docs/design/failures.md.
+// prints a table of the results.
 func TestHiccups(t *testing.T) {
 	testenv.Long(t)
 	table := "| Fault | Lengths | Errors | The slowest request, less the fault |\n|---|---|---|---|\n"

@@ -120,14 +120,14 @@ Commands marked ‡ come from Redis 8 or Valkey 9. So do these options: IFEQ and
 relatives in BITOP, IDMP in XADD, CLAIM in XREADGROUP, and KEEPREF, DELREF and ACKED in the commands on streams.
 Commands marked † are dynaring's own.
 
-COMMAND DOCS shows the arguments of every command, and each command with subcommands has HELP. This page is generated
+COMMAND DOCS shows the summary and the arguments of every command, and each command with subcommands has HELP. This page is generated
 from the command table: do not edit it.
 
 |[Cost](../guide/types.md#command-cost)|Meaning|
 |-|-|
 `
 
-// commandsPage lists every command with its summary and its cost.
+// commandsPage lists every command with its cost, and describes those that a user of Redis does not know.
 func commandsPage(server *resp.Server) []byte {
 	var page bytes.Buffer
 	fmt.Fprintf(&page, commandsIntro, dispatch.RedisVersion)
@@ -135,19 +135,20 @@ func commandsPage(server *resp.Server) []byte {
 		fmt.Fprintf(&page, "|%s|%s|\n", c, c.Meaning())
 	}
 	groups := commandGroups(server)
+	var own []*spec.Info
 	for _, group := range slices.Sorted(maps.Keys(groups)) {
-		fmt.Fprintf(&page, "\n## %s\n\n|Command|Summary|Cost|\n|-|-|-|\n", group)
+		fmt.Fprintf(&page, "\n## %s\n\n|Commands|Cost|\n|-|-|\n", group)
 		writeRows(&page, groups[group], func(c *spec.Info) string {
-			summary, cost := c.Summary, c.Cost.String()
+			cost := strings.TrimSuffix(c.Cost.String()+"; "+c.CostNote, "; ")
 			if c.Differs != "" {
-				summary += fmt.Sprintf(" ([differs](differences.md#%s))", group)
+				cost += fmt.Sprintf(" ([differs](differences.md#%s))", group)
 			}
-			if c.CostNote != "" {
-				cost += "; " + c.CostNote
-			}
-			return summary + "|" + cost
+			return cost
 		})
+		own = append(own, slices.DeleteFunc(groups[group], func(c *spec.Info) bool { return c.Since != spec.Own })...)
 	}
+	page.WriteString("\n## Commands that Redis lacks\n\n|Command|Summary|\n|-|-|\n")
+	writeRows(&page, own, func(c *spec.Info) string { return c.Summary })
 	return page.Bytes()
 }
 

@@ -1,5 +1,4 @@
 // Package snapshot takes a consistent snapshot of the whole cluster, which a backup then reads.
-// docs/design/backup.md has the protocol, and its limits.
 //
 // The node that calls [Service.Take] is the organiser. It takes every member through three steps, and
 // begins a step only when all members have answered the previous one:
