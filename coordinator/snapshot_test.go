@@ -375,8 +375,8 @@ func TestSnapshotWithoutMembers(t *testing.T) {
 	}{
 		{name: "one down", nodes: 3, down: []string{"n1"}, promise: "without n1 (it does not answer): it has every write acknowledged"},
 		{name: "as many as W", nodes: 3, opts: Options{R: 1}, down: []string{"n1", "n2"}, promise: "lacks writes that only missing members hold"},
-		{name: "two of three", nodes: 3, down: []string{"n1", "n2"}, failure: "16384 slots (0-16383) have no read quorum without n1 (it does not answer), n2 (it"},
-		{name: "two of five", nodes: 5, down: []string{"n1", "n2"}, failure: "have no read quorum without n1 (it does not answer), n2 (it"},
+		{name: "two of three", nodes: 3, down: []string{"n1", "n2"}, failure: "16384 slots (0-16383) are left for a read quorum without n1 (it does not answer), n2 (it"},
+		{name: "two of five", nodes: 5, down: []string{"n1", "n2"}, failure: "are left for a read quorum without n1 (it does not answer), n2 (it"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			bubble(t, c.nodes, c.opts, func(r *rig) {

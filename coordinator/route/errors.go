@@ -64,6 +64,7 @@ type NoQuorumError struct {
 	Why      string // the reason that a node gave for refusing; "": none did
 	// Slots are those that a scan or a count cannot read.
 	Slots []ring.Range
+	From  uint16 // the slot at which a SCAN stood; Slots has no earlier ones
 }
 
 // Error says what was needed and what there was.
@@ -89,6 +90,9 @@ func (e *NoQuorumError) Error() string {
 	text := fmt.Sprintf("%d of the %d nodes needed for the %s answered, try again", e.Got, e.Need, e.Op)
 	if len(e.Slots) > 0 {
 		text += ": it lacks " + DescribeSlots(e.Slots)
+		if e.From > 0 {
+			text += ", counted from this cursor on"
+		}
 	}
 	return text
 }

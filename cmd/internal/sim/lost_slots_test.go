@@ -10,13 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/rdbsync"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
-// With three of six nodes dead, scans and backups name the same slots, and yield every key of the others.
+// With three of six nodes dead, the status, scans and backups name the same slots, and yield every key of the others.
 func TestScansAndBackupsNameLostSlots(t *testing.T) {
 	inCluster(t, []string{"n1", "n2", "n3", "n4", "n5", "n6"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
 		succeed(t, c.AwaitSettled())
@@ -47,6 +48,13 @@ func TestScansAndBackupsNameLostSlots(t *testing.T) {
 				t.Errorf("%v answers %v, want %s", words, err, route.DescribeSlots(lost))
 			}
 		}
+		reply, err := ask("n1", "DCLUSTER", "STATUS")
+		succeed(t, err)
+		status, err := report.Parse(reply)
+		succeed(t, err)
+		if found := fmt.Sprint(status.Findings()); !strings.Contains(found, "backups fail, because too few owners are up for "+route.DescribeSlots(lost)) {
+			t.Errorf("the status says %s, want %s", found, route.DescribeSlots(lost))
+		}
 		for _, section := range []string{"keyspace", "default"} {
 			if info, err := ask("n1", "INFO", section); !strings.Contains(fmt.Sprint(info), "\nunavailable_slots:") {
 				t.Errorf("INFO %s answers %v, %v", section, info, err)
@@ -59,6 +67,9 @@ func TestScansAndBackupsNameLostSlots(t *testing.T) {
 			if err != nil {
 				if !strings.Contains(err.Error(), route.DescribeSlots(lost)) {
 					t.Fatalf("SCAN answers %v, want %s", err, route.DescribeSlots(lost))
+				}
+				if cursor != "0" && !strings.HasSuffix(err.Error(), "counted from this cursor on") {
+					t.Errorf("SCAN %s does not say why it may count fewer slots: %v", cursor, err)
 				}
 				cursor, lost = fmt.Sprint((lost[0].Hi+1)%ring.Slots), lost[1:]
 				continue

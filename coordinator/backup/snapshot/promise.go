@@ -48,7 +48,7 @@ type NoQuorumError struct {
 }
 
 func (e *NoQuorumError) Error() string {
-	return fmt.Sprintf("%s have no read quorum without %s: start or upgrade these members, and try again, "+
+	return fmt.Sprintf("too few owners of %s are left for a read quorum without %s: bring the missing owners back and try again, "+
 		"or save the rest with dynaring backup --partial", route.DescribeSlots(e.Slots), describeAbsences(e.Missing))
 }
 
@@ -76,8 +76,8 @@ func lacksQuorum(p *ring.Preference, missing []Absence, readQuorum func(width in
 	})
 }
 
-// slotsWithoutQuorum returns all slots for which lacksQuorum holds.
-func slotsWithoutQuorum(r *ring.Ring, missing []Absence, readQuorum func(width int) int) (short []ring.Range) {
+// SlotsWithoutQuorum returns the slots that have too few owners for a snapshot without the missing members.
+func SlotsWithoutQuorum(r *ring.Ring, missing []Absence, readQuorum func(width int) int) (short []ring.Range) {
 	for _, segment := range r.Ranges() {
 		if !lacksQuorum(segment.Preference, missing, readQuorum) {
 			continue

@@ -46,7 +46,7 @@ type Snapshot struct {
 	mayLackSlots bool
 }
 
-// Take takes a snapshot of all members or, if some are unreachable or too old, of the others. It fails
+// Take takes a snapshot of all members or, if some are unreachable, of the others. It fails
 // with a *NoQuorumError if those lack the read quorum of a slot, and with ErrTooMany. Whatever else
 // goes wrong, it tries again until TakeTimeout.
 func (s *Service) Take(ctx context.Context) (*Snapshot, error) { return s.take(ctx, false) }
@@ -105,7 +105,7 @@ func (s *Snapshot) runSteps(ctx context.Context, absent absences) error {
 		return err
 	}
 	readQuorum := func(width int) int { return s.service.router.ReadQuorum(0, width) }
-	if short := slotsWithoutQuorum(s.Ring, s.Missing, readQuorum); len(short) > 0 && !s.mayLackSlots {
+	if short := SlotsWithoutQuorum(s.Ring, s.Missing, readQuorum); len(short) > 0 && !s.mayLackSlots {
 		return &NoQuorumError{Slots: short, Missing: s.Missing}
 	}
 	if err := s.runStep(ctx, message{step: stepPause, id: s.ID, members: s.Ring.Names()}); err != nil {

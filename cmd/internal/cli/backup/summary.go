@@ -21,7 +21,7 @@ func printSummary(w io.Writer, headline string, s rdbfile.Summary) {
 		headline += " It is PARTIAL."
 	}
 	progress.Summary(w, headline,
-		"LACKS slots", s.Promise.LackingSlots(),
+		"slots in doubt", s.Promise.LackingSlots(),
 		"holds", describeContents(s),
 		"databases", describeDatabases(s.Databases),
 		"size", progress.Size(s.Bytes)+", uncompressed",

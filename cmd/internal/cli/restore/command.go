@@ -59,7 +59,7 @@ func Command(out cli.Output) *ffcli.Command {
 	fs.BoolVar(&o.dryRun, "dry-run", false, "say what would happen, and write nothing")
 	fs.BoolVar(&o.functions, "functions", false, "restore functions in spite of --db or --match")
 	fs.BoolVar(&o.users, "users", false, "restore the users too, after the keys")
-	fs.BoolVar(&o.partial, "partial", false, "accept a backup that lacks slots")
+	fs.BoolVar(&o.partial, "partial", false, "accept a partial backup, which may lack keys")
 	groups := []cli.FlagGroup{
 		{Title: "Restore", Flags: []string{"db", "match", "replace", "dry-run", "functions", "users", "partial"}},
 		connect.Group, {Title: "S3", Flags: destination.S3Flags},

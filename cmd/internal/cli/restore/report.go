@@ -85,7 +85,7 @@ func (r *report) print(w io.Writer, took time.Duration, err error) {
 		"NOT restored", countIf(r.Existing, "key", " with other contents in the cluster: --replace overwrites"),
 		"NOT restored", joinParts(countIf(r.Failed, "key", ""), countIf(r.LibrariesFailed, "function library", ""),
 			countIf(r.failedUsers, "user", ""), countIf(r.failedCommands, "command", "")),
-		"LACKS slots", r.lacks,
+		"slots in doubt", r.lacks,
 		"EVICTED", r.evicted,
 		"without siblings", countIf(r.SiblingsDropped, "key", ": only the newest value is restored"),
 	}

@@ -39,7 +39,7 @@ func (j *job) restoreSnapshot(ctx context.Context, name string) error {
 		return j.explainFile(err)
 	}
 	if j.report.lacks = r.Header().Promise.LackingSlots(); j.report.lacks != "" && !j.partial {
-		return fmt.Errorf("%s is a PARTIAL backup, which lacks the slots %s: add --partial to restore what it has", source.Path, j.report.lacks)
+		return fmt.Errorf("%s is a PARTIAL backup, whose keys may be missing or outdated in the slots %s: add --partial to restore what it has", source.Path, j.report.lacks)
 	}
 	if keys == 0 {
 		keys = r.Header().Keys

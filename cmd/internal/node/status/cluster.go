@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/coordinator/backup/snapshot"
 	"github.com/dynaring/dynaring/coordinator/eviction/usage"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -46,7 +48,22 @@ func (r *Reporter) Cluster(ctx context.Context, user *acl.User) (any, error) {
 	for _, m := range v.Ring.Members() {
 		s.Members = append(s.Members, r.describe(v, &m, shares[m.Name], found))
 	}
+	s.Unscannable = r.describeUnscannable(v.Ring, s.Members)
 	return s.Reply(), nil
+}
+
+// describeUnscannable counts as a backup does, so that both name the same slots.
+func (r *Reporter) describeUnscannable(site *ring.Ring, members []report.Member) string {
+	var down []snapshot.Absence
+	for _, m := range members {
+		if report.IsDown(m) {
+			down = append(down, snapshot.Absence{Member: m.Name})
+		}
+	}
+	if short := snapshot.SlotsWithoutQuorum(site, down, func(width int) int { return min(r.R, width) }); len(short) > 0 {
+		return route.DescribeSlots(short)
+	}
+	return ""
 }
 
 // stallsOf returns the stalled jobs of some members.

@@ -87,7 +87,7 @@ func groupByMaster(asked connect.Target, ranges []redis.ClusterSlot) ([]Shard, e
 		covered += r.End - r.Start + 1
 	}
 	if covered < ring.Slots {
-		return nil, connect.ReplyError(fmt.Sprintf("CLUSTERDOWN %d hash slots have no master", ring.Slots-covered))
+		return nil, connect.ReplyError(fmt.Sprintf("CLUSTERDOWN no master serves %d of the hash slots", ring.Slots-covered))
 	}
 	return shards, nil
 }

@@ -16,7 +16,7 @@ const (
 	slowSync = time.Minute
 )
 
-// Findings returns the cluster's problems, sorted. It leaves out the consequences of a node
+// Findings returns the cluster's problems, sorted. It leaves out most consequences of a node
 // being down, as that node is a finding itself.
 func (s Status) Findings() Findings {
 	var out Findings
@@ -63,6 +63,10 @@ func (s Status) Findings() Findings {
 	}
 	for _, m := range s.Members {
 		s.addDeparture(m, slices.Contains(missed, m.Name), &out)
+	}
+	if s.Unscannable != "" {
+		out.do("scans, DBSIZE and backups fail, because too few owners are up for %s: bring the missing owners back. "+
+			"Commands on single keys can use other nodes in an owner's place, so they may fail in fewer slots, or in none", s.Unscannable)
 	}
 	out = append(out, s.StallFindings()...) // after the findings that may be their cause
 	s.addSiblings(&out)

@@ -34,6 +34,9 @@ type Status struct {
 	NoPassword []string     `reply:"no-password,omitzero"` // the members that ask for none, if others do
 	Siblings   []Siblings   `reply:"siblings,omitzero"`
 
+	// Unscannable counts and names the slots of the own site that have fewer than R owners up.
+	Unscannable string `reply:"unscannable,omitzero"`
+
 	// Connection holds the flags by which a suggested command reaches the cluster, each after a
 	// space, as in " -a 10.0.0.1:6379". The caller sets it.
 	Connection string
