@@ -10,9 +10,12 @@ import (
 )
 
 // This file is admission control for a full disk: it finds each write's [storage.Purpose] (invariant: no dead end).
-// A local command may run if it stores no more than there was (Update.Frees). A peer's batch is accepted if it adds
-// no value to what is stored. So deletes reach every owner, and a batch that moves a value from one key to
-// another is refused as a whole. Values are added only for a purpose that frees space in the end.
+//
+//   - A single command runs only if it cannot add data (Update.Frees).
+//   - A transaction always runs, and [storage.PurposeOf] judges what it has done. The lane does that for a one-phase
+//     commit, and the coordinator for a two-phase commit, such as a script's (coordinator/txn/full_disk.go).
+//   - A peer's batch is accepted if it adds no value, or if there is room for the purpose that it names. It is refused as a
+//     whole, because it may move a value from one key to another.
 
 // minFreedBytes is the size of the smallest expired value that is worth freeing before it is collected.
 const minFreedBytes = 256
@@ -25,6 +28,9 @@ func HasExpiredValue(c *version.Cell, deadBy int64) bool {
 // HasFullDisk is [storage.Store.IsFull].
 func (r *Replica) HasFullDisk() bool { return r.store.IsFull() }
 
+// FirstAdmitted is [storage.Store.FirstAdmitted].
+func (r *Replica) FirstAdmitted() (storage.Purpose, error) { return r.store.FirstAdmitted() }
+
 // admitBytes returns the reason for which a full disk refuses to add n bytes to the group, or nil.
 func (g *group) admitBytes(p storage.Purpose, n int) error {
 	if p == storage.Growth || g.r.store.Admit(p, g.admitted+n) != nil {
@@ -34,17 +40,33 @@ func (g *group) admitBytes(p storage.Purpose, n int) error {
 	return nil
 }
 
-// admitUpdate returns the reason to refuse an update, or nil.
+// admitUpdate returns the reason not to run an update, or nil.
 func (g *group) admitUpdate(u *Update) error {
-	switch {
-	case u.Frees || g.diskFull == nil:
+	if u.Frees || u.InTxn {
 		return nil
-	case u.Purpose == storage.Growth:
-		return g.diskFull
-	case g.isTxn:
-		return g.admitBytes(u.Purpose, u.Bytes)
 	}
-	return nil // admitBatch has admitted all of its transaction
+	return g.diskFull
+}
+
+// isGrowingTxn reports whether w is a one-phase commit that may add data.
+func (w work) isGrowingTxn() bool {
+	return w.update != nil && w.update.Txn == nil && w.ops > 0 && w.update.Ops[0].InTxn && !w.update.Ops[0].Frees
+}
+
+// admitTxn judges such a commit once it has run. It returns the reason to roll it back, or nil.
+func (g *group) admitTxn(w *work) error {
+	purpose, size := storage.PurposeOf(true, g.sizes.SizeChange), 0
+	if g.diskFull == nil { // full replicas keep their last room for when no owner has any
+		purpose = min(purpose, storage.Drain)
+	}
+	for n := range w.ops {
+		u := &w.update.Ops[w.at(n)]
+		u.Purpose, size = purpose, size+len(u.Delta.Bytes())
+	}
+	if g.diskFull == nil || size == 0 {
+		return nil
+	}
+	return g.admitBytes(purpose, size)
 }
 
 // admitBatch returns the reason to refuse all of w, or nil.
@@ -52,8 +74,8 @@ func (g *group) admitBatch(w *work) error {
 	if g.diskFull == nil {
 		return nil
 	}
-	if w.update != nil {
-		return g.admitUpdates(w)
+	if w.update != nil && !slices.ContainsFunc(w.update.Ops, func(u Update) bool { return g.admitUpdate(&u) == nil }) {
+		return g.diskFull
 	}
 	b, ok := w.task.(*ApplyBatch)
 	if !ok {
@@ -67,32 +89,18 @@ func (g *group) admitBatch(w *work) error {
 	return nil
 }
 
-func (g *group) admitUpdates(w *work) error {
-	frees, purpose, added := false, storage.Growth, 0
-	for n := range w.ops {
-		u := &w.update.Ops[w.at(n)]
-		if frees = frees || u.Frees; u.Purpose != storage.Growth && !u.Frees {
-			purpose, added = max(purpose, u.Purpose), added+opBytes+u.Bytes
-		}
-	}
-	switch {
-	case added > 0:
-		return g.admitBytes(purpose, added)
-	case !frees:
-		return g.diskFull
-	}
-	return nil
-}
-
 // admitRecord returns the reason to refuse a new commit record, or nil. A transaction can no longer abort once it
 // has its record, so there has to be room for its writes too.
 func (g *group) admitRecord(b *CommitRecordBatch) error {
-	if b.Mode != wire.RecordFrees && b.Mode != wire.RecordRecovered {
+	if b.Mode.Purpose() == storage.Delete {
+		return nil
+	}
+	if b.Mode != wire.RecordRecovered {
 		if err := g.r.store.AdmitLarge(b.size, 4); err != nil { // two batches: the record and the writes
 			return err
 		}
 	}
-	if g.diskFull == nil || b.Mode == wire.RecordFrees {
+	if g.diskFull == nil {
 		return nil
 	}
 	added := 0
@@ -101,17 +109,10 @@ func (g *group) admitRecord(b *CommitRecordBatch) error {
 			added += len(kc.Cell.Bytes())
 		}
 	}
-	switch {
-	case added == 0:
+	if added == 0 {
 		return nil
-	case b.Mode == wire.RecordGrows:
-		return g.diskFull
-	case b.Mode == wire.RecordUpkeep:
-		return g.admitBytes(storage.Upkeep, 2*added)
-	case b.Mode == wire.RecordDrains:
-		return g.admitBytes(storage.Drain, 2*added)
 	}
-	return g.admitBytes(storage.Shrink, 2*added)
+	return g.admitBytes(b.Mode.Purpose(), 2*added)
 }
 
 // admitCell returns the reason to refuse the n-th cell of a batch, or nil.
@@ -222,11 +223,19 @@ func (w work) onlyDrops() bool {
 	return false
 }
 
-// processDropsFirst is process. But if the disk refuses even deletes, drops must not share their group.
-func (l *lane) processDropsFirst(works []work) {
+// processApart is process, but on a full disk it keeps work that frees space from sharing a refusal. Drops go first if the disk refuses even
+// deletes. A transaction begins a new group, because its rollback would fail the background work before it.
+func (l *lane) processApart(works []work) {
 	if l.r.store.Admit(storage.Delete, 0) != nil && slices.ContainsFunc(works, work.onlyDrops) {
 		l.process(slices.DeleteFunc(append(l.spareSlice(), works...), func(w work) bool { return !w.onlyDrops() }), true)
 		works = slices.DeleteFunc(works, work.onlyDrops)
+	}
+	for n := 1; n < len(works) && l.r.HasFullDisk(); n++ {
+		if works[n].isGrowingTxn() {
+			l.process(append(l.spareSlice(), works[:n]...), false)
+			l.runDeferred()
+			works, n = slices.Delete(works, 0, n), 0
+		}
 	}
 	l.process(works, false)
 }

@@ -6,10 +6,11 @@ import (
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file counts the memory that a transaction takes while its operations run: the sizes of values
+// This file counts the memory and disk space that a transaction takes while its operations run: the sizes of values
 // are unknown before.
 
 // loadWithinBudget loads an operation's projection into a head, unless that takes too much memory.
@@ -57,12 +58,44 @@ func (g *group) countWrite(p *pending, u *Update, next *version.Cell) error {
 	if p.dirty && !next.IsCollection() { // only the last version of a string is stored
 		size = max(0, size-len(p.cell.Bytes()))
 	}
-	if g.isTxn {
-		g.cost.growth += dataBytes(u.Key, next) - dataBytes(u.Key, p.cell)
+	if u.InTxn {
+		g.sizes.add(u, p.cell, next)
 	}
 	g.cost.results += heldCost(next)
 	g.cost.stored += (budget.PerStoredByte - 2*budget.PerHeldByte) * size // the version and its source count as held
 	return nil
+}
+
+// sizeMeter measures a transaction's writes.
+type sizeMeter struct {
+	storage.SizeChange
+	gained map[uint64]int // elements, by the hash of a collection's row
+}
+
+func (m *sizeMeter) reset() {
+	if m.SizeChange = (storage.SizeChange{}); len(m.gained) > maxReusedRows {
+		m.gained = nil
+	}
+	clear(m.gained)
+}
+
+// add counts a write that makes next of the cell was.
+func (m *sizeMeter) add(u *Update, was, next *version.Cell) {
+	m.Bytes += dataBytes(u.Key, next) - dataBytes(u.Key, was)
+	n := next.NumVisible() - was.NumVisible()
+	if n == 0 {
+		return
+	}
+	if m.gained == nil {
+		m.gained = map[uint64]int{}
+	}
+	before := m.gained[u.row.Hash]
+	if m.gained[u.row.Hash] = before + n; before+n < 0 {
+		m.Shortened++
+	}
+	if before < 0 {
+		m.Shortened--
+	}
 }
 
 // dataBytes returns the size of a key and its values.
@@ -77,7 +110,6 @@ func dataBytes(k wire.Key, c *version.Cell) int {
 // the commit is left to the coordinator, which may yet split the transaction.
 func (g *group) chargeStep(b *UpdateBatch) error {
 	total := b.Txn.loadedCost.Add(int64(g.cost.loaded)) + b.resultsCost.Add(int64(g.cost.results))
-	b.Txn.growth.Add(int64(g.cost.growth))
 	g.cost = cost{}
 	return g.r.RequestMemory.Check(int(total))
 }

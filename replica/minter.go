@@ -18,13 +18,8 @@ type Minter struct {
 	Floor uint64 // at least that of every slot
 }
 
-// Minter returns this replica's Minter. A full disk has none: its lanes have to admit each command.
-func (r *Replica) Minter() Minter {
-	if r.diskFull() != nil {
-		return Minter{}
-	}
-	return Minter{r.store.Actor(), r.store.HighestFloor()}
-}
+// Minter returns this replica's Minter.
+func (r *Replica) Minter() Minter { return Minter{r.store.Actor(), r.store.HighestFloor()} }
 
 // lastCounter returns the counter above which m mints for a cell. To go above the floor is always safe, because
 // marks are covered (highwater.go). But it leaves a gap in the clock, and only a string's next write fills that.

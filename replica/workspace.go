@@ -100,7 +100,7 @@ func (r *Replica) NewWorkspace(ctx context.Context) *Workspace {
 		w = &Workspace{r: r, g: r.newPrivateGroup(), byRow: map[string]*WorkKey{}}
 	}
 	w.g.begin()
-	w.g.actorConfirmed, w.g.diskFull = true, nil // both are the leaders' concern
+	w.g.actorConfirmed = true // that is the leaders' concern
 	return w
 }
 
@@ -118,6 +118,9 @@ func (w *Workspace) Close() {
 	w.Keys, w.Events, w.written, w.unsorted, w.bySlot = w.Keys[:0], nil, 0, w.unsorted[:0], nil
 	w.r.workspaces.Put(w)
 }
+
+// SizeChange measures the writes so far.
+func (w *Workspace) SizeChange() storage.SizeChange { return w.g.sizes.SizeChange }
 
 // Has reports whether the workspace has used a key.
 func (w *Workspace) Has(k wire.Key) bool { return w.find(&k) != nil }

@@ -2,20 +2,14 @@ package storage
 
 // Purpose is what a write is for. It decides how much of a full disk's last space the write may take. Each purpose
 // leaves some to all later ones, so work that frees space never waits for work that does not (invariant: no dead end).
-//
-// The numbers of Growth, Drain and Shrink are a part of the peer protocol.
 type Purpose uint8
 
 const (
 	// Growth adds data. A full disk refuses it.
 	Growth Purpose = iota
-	// Upkeep is a script that removes something and adds a little, like one that pauses a queue. It may be a producer's.
-	Upkeep
-	// CatchUp adds what other replicas have, and a command has to see at this one.
-	CatchUp
-	// Drain is a transaction that removes an element and adds a little, as the worker of a queue does.
+	// Drain adds data on the way to removing more, as the worker of a queue does, or a replica that has to catch up first.
 	Drain
-	// Shrink is a script that adds values, but no more than it removes. It is the way out once Drain's space is used up.
+	// Shrink adds values, but no more than it removes. It is the way out once Drain's space is used up.
 	Shrink
 	// Expired adds a key that has expired, which is collected only when all its owners have it.
 	Expired
@@ -25,15 +19,39 @@ const (
 	Drop
 )
 
+// SizeChange is what a transaction has done to the size of the data, as measured while it ran.
+type SizeChange struct {
+	Bytes     int // of keys and values: those added, less those removed
+	Shortened int // collections that end with fewer elements than they had
+}
+
+// Plus returns the change of two parts of a transaction, which have no key in common.
+func (c SizeChange) Plus(d SizeChange) SizeChange {
+	return SizeChange{c.Bytes + d.Bytes, c.Shortened + d.Shortened}
+}
+
+// PurposeOf is the rule by which a full disk judges a transaction or script that has run, and is not stored yet.
+// mayGrow says that one of its commands can add data.
+//
+// Bytes alone cannot tell a worker from a producer, because a worker marks or locks its job before it can delete it. But
+// only the worker leaves its queue shorter.
+func PurposeOf(mayGrow bool, c SizeChange) Purpose {
+	switch {
+	case !mayGrow:
+		return Delete
+	case c.Bytes <= 0:
+		return Shrink
+	case c.Shortened > 0:
+		return Drain
+	}
+	return Growth
+}
+
 // floor returns how many bytes a write for any purpose but Growth has to leave free. What may stay for good leaves
 // half of the working space, so that compactions go on.
 func (w *space) floor(p Purpose) uint64 {
 	eighth := w.reserveBytes() / reserveParts
 	switch p {
-	case Upkeep:
-		return w.minFree + w.working.Load()/2
-	case CatchUp:
-		return w.minFree + w.working.Load()/2 - eighth/2
 	case Drain:
 		return w.minFree + w.working.Load()/2 - 2*eighth
 	case Shrink:
@@ -53,6 +71,16 @@ func (w *space) admits(full *DiskFullError, p Purpose, n int) bool {
 
 // Admit returns the [DiskFullError] that refuses n bytes for a purpose now, or nil.
 func (s *Store) Admit(p Purpose, n int) error { return s.space.err(p, n) }
+
+// FirstAdmitted returns the first purpose for which the disk has room now, and the error that refuses the earlier ones. It is
+// at most Delete, which waits for room.
+func (s *Store) FirstAdmitted() (p Purpose, refusal error) {
+	refusal = s.space.err(Growth, 0)
+	for full, ok := refusal.(*DiskFullError); ok && p < Delete && !s.space.admits(full, p, 0); {
+		p++
+	}
+	return p, refusal
+}
 
 // IsFull reports whether the disk was full at its last check. Unlike Admit, it never asks the file system.
 func (s *Store) IsFull() bool { return s.space.full.Load() != nil }

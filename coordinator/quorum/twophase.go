@@ -10,12 +10,14 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
 )
 
 // Prepared is what a cross-slot transaction has written at one slot leader.
 type Prepared struct {
-	Leader string           // "": this node
-	Cells  []wire.KeyedCell // in the order in which they were written; not changed
+	Leader  string           // "": this node
+	Cells   []wire.KeyedCell // in the order in which they were written; not changed
+	Purpose storage.Purpose  // of the whole transaction
 	// Commit has the leader store its own copy, and calls done once that is durable or has failed. It
 	// does not wait for the leader. done never blocks.
 	Commit func(done func(error))
@@ -72,7 +74,7 @@ func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []
 	defer c.Leave()
 	defer q.writesInFlight.Begin().End()
 	idle := make(chan struct{})
-	c.idle, c.stage, c.began, c.appliedAt, c.purpose = idle, durable, began, began, asked.Purpose
+	c.idle, c.stage, c.began, c.appliedAt = idle, durable, began, began
 	c.Limits = q.router.Bounds(ctx, route.Limits{}, c.appliedAt)
 
 	v, staged, extra := q.router.View(), false, time.Duration(0)
@@ -134,7 +136,7 @@ func (c *commit) metAllQuorums() bool {
 // addPrepared sorts one leader's cells into groups, those of a slot next to each other.
 func (c *commit) addPrepared(v *route.View, w int, p *Prepared) {
 	leader := cmp.Or(p.Leader, c.q.router.Self())
-	c.sorted = append(c.sorted[:0], p.Cells...)
+	c.purpose, c.sorted = p.Purpose, append(c.sorted[:0], p.Cells...)
 	slices.SortStableFunc(c.sorted, func(a, b wire.KeyedCell) int { return cmp.Compare(a.Key.Slot, b.Key.Slot) })
 	g := 0
 	for i, kc := range c.sorted {

@@ -1,14 +1,10 @@
 package route
 
-import "github.com/dynaring/dynaring/storage"
-
 // Quorum is how many replicas a client waits for (Dynamo, section 4.5).
 type Quorum struct {
 	R, W int // 0: the default of the node that runs the request
 	// TwoSites makes a write wait until a quorum of another site has stored it too.
 	TwoSites bool
-	// Purpose says whether replicas store a transaction's writes on a full disk. No client sets it.
-	Purpose storage.Purpose
 }
 
 // ReadQuorum returns the R of a request that asks for so many answers (0: this node's R), capped

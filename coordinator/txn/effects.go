@@ -5,13 +5,14 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage"
 )
 
 // Effects is what a commit has to know of the calls that have made its writes.
 type Effects struct {
 	flags  effect
-	merged int // as in Options
+	merged int                // as in Options
+	change storage.SizeChange // by the calls in the workspace
 }
 
 // effect is a set of flags. They travel with the outcome of shipped scripts.
@@ -24,16 +25,11 @@ const (
 	isWrite
 	// pops: some call is a pop that waits for a second site.
 	pops
-	// drains: the transaction removes elements from a collection before it adds anything. So does the worker of a
-	// queue, which moves a job or marks it before it can delete it, and no producer. Full disks admit such a
-	// transaction (invariant: no dead end). Merged transactions never drain, or a producer could share a worker's.
-	drains
+	_ // 0.12.0 uses this bit
 	// linked: some writes must take effect together. Otherwise each may by itself, and the commit needs no record.
 	linked
-	// removes: some call has removed elements from a collection.
-	removes
-	// deletes: some call deletes a key.
-	deletes
+	// blocks: some call is a blocking pop, which is no write before it has found something. Only a mergeKey has it.
+	blocks
 )
 
 func (e Effects) has(flag effect) bool { return e.flags&flag != 0 }
@@ -72,16 +68,8 @@ func (t *Txn) noteCalls(calls []*command.Call) {
 		if c.Pops && t.opts.TwoSites {
 			e.flags |= pops
 		}
-		if c.Pops || c.Kind != version.String && !c.Grows() {
-			e.flags |= removes
-		}
-		if c.Touch == command.TouchDeletes {
-			e.flags |= deletes
-		}
-		if c.Grows() && !e.has(grows) {
-			if e.flags |= grows; e.has(removes) && !t.IsMerged() && !t.perSlot {
-				e.flags |= drains
-			}
+		if c.Grows() {
+			e.flags |= grows
 		}
 	}
 	t.noteLinks()

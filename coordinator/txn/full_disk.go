@@ -1,70 +1,59 @@
 package txn
 
 import (
-	"errors"
-	"strings"
+	"slices"
 
-	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 )
 
-// This file finds a transaction's [storage.Purpose], by which full disks admit it (invariant: no dead end).
+// This file is what full disks do to a two-phase commit, such as a script's (invariant: no dead end).
 //
-// The order of its calls shows at once whether it drains a queue. But only a script's end shows whether it frees
-// space. So a script that full disks refuse runs once more. Its leaders then prepare all its calls, which needs no
-// disk, and measure by how much they change the data.
+//  1. The transaction runs to its end as always, because that needs no disk. Its workspace and its leaders measure its writes.
+//  2. [storage.PurposeOf] turns the sum into a purpose, which says how much of a full disk's last space it may take.
+//  3. If a leader has no room for that purpose, the transaction runs again at the slot's next owner (reroute.go).
+//  4. W nodes have to have room for its commit record, or the record is withdrawn (commit_record.go).
+//
+// So the coordinator's own disk does not matter while other nodes have room. If no owner passes step 3, or step 4 fails, the
+// client gets NOQUORUM with a disk's error, and nothing has taken effect.
 
-// maxUpkeep is how many bytes such a script may add for the purpose [storage.Upkeep].
-const maxUpkeep = 4 << 10
+// diskReport is what a leader says with each prepare.
+type diskReport struct {
+	change  storage.SizeChange // by all that the transaction has run there so far
+	admits  storage.Purpose    // the first for which the disk has room
+	refusal string             // of the earlier purposes
+}
 
-// Purpose returns the purpose for which leaders run the transaction's next calls. t may be nil.
-func (t *Txn) Purpose() storage.Purpose {
-	switch {
-	case t == nil || t.perSlot:
-	case t.opts.diskFull != nil:
-		return storage.Shrink
-	case t.effects.has(drains):
-		return storage.Drain
+func (p *Participant) reportDisk(l *lockHolder) diskReport {
+	r := diskReport{change: l.SizeChange().Plus(l.shippedChange)}
+	if admits, err := p.replica.FirstAdmitted(); err != nil {
+		r.admits, r.refusal = admits, err.Error()
 	}
-	return storage.Growth
+	return r
 }
 
-// mayShrink reports whether an attempt that has failed with err is worth repeating after measureGrowth.
-func (t *Txn) mayShrink(err error) bool {
-	refusal, ok := errors.AsType[*route.NoQuorumError](err)
-	return ok && t.opts.Workspace && !t.IsMerged() && !t.perSlot && t.opts.diskFull == nil &&
-		strings.Contains(refusal.Why, storage.ErrDiskFull.Error()) // leaders give their reasons as text
-}
-
-// measureGrowth has the further attempts run all calls at their leaders.
-func (t *Txn) measureGrowth(refusal error) {
-	t.opts.diskFull, t.refusals = refusal, refusals{}
-	t.failures.reruns, t.failures.shipAttempts = maxReruns, maxShipAttempts
-}
-
-// admission returns how full disks admit the commit's record, and then its writes.
-func (t *twoPhase) admission() (wire.RecordMode, storage.Purpose) {
-	var growth int64
+// admit returns the transaction's purpose, and ErrRetry if a leader has no room for it.
+func (t *twoPhase) admit() (_ storage.Purpose, err error) {
+	change := t.effects.change
 	for _, l := range t.leaders {
-		growth += l.growth
+		change = change.Plus(l.disk.change)
 	}
-	switch measured := t.opts.diskFull != nil && t.effects.has(removes|deletes); {
-	case !t.effects.has(grows):
-		return wire.RecordFrees, storage.Growth
-	case measured && growth <= 0:
-		return wire.RecordShrinks, storage.Shrink
-	case t.effects.has(drains):
-		return wire.RecordDrains, storage.Drain
-	case measured && growth <= maxUpkeep:
-		return wire.RecordUpkeep, storage.Drain
+	purpose := storage.PurposeOf(t.effects.has(grows), change)
+	if t.opts.isMerged() && purpose != storage.Delete {
+		purpose = storage.Growth // a producer must not pass with a worker; after a refusal, each runs by itself
 	}
-	return wire.RecordGrows, storage.Growth
+	for _, l := range t.leaders {
+		if len(l.writes) > 0 && purpose < l.disk.admits {
+			l.cannotStore, err = l.disk.refusal, ErrRetry
+			t.opts.refusals.add(t.m.router, l)
+		}
+	}
+	return purpose, err
 }
 
-// needsAdmission reports whether a commit that adds data has to count on full disks for its quorum of need. It then
-// needs a record, which they can refuse. Once it has committed, it gets the space of the transactions that free some.
-func (t *twoPhase) needsAdmission(need int) bool {
+// needsFullDisks reports whether a commit that may add data counts on full disks for its quorum of need. It then needs a
+// record, which they can refuse: its writes can no longer be taken back.
+func (t *twoPhase) needsFullDisks(need int) bool {
 	canStore := len(t.m.router.Ring().Members()) - t.m.router.DegradedPeers()
-	return t.effects.has(grows) && (t.opts.diskFull != nil || canStore < need || canStore == need && t.m.replica.HasFullDisk())
+	return t.effects.has(grows) && (canStore < need || canStore == need && t.m.replica.HasFullDisk() ||
+		slices.ContainsFunc(t.leaders, func(l *leader) bool { return l.disk.admits != storage.Growth }))
 }

@@ -79,9 +79,7 @@ func (t *Txn) ship(scripts []*Shipment) (culprit *Shipment, _ error) {
 	for i, s := range scripts {
 		s.Outcome = b.Commands[i].Reply
 	}
-	if t.effects.flags |= b.effects; t.IsMerged() {
-		t.effects.flags &^= drains
-	}
+	t.effects.flags |= b.effects
 	return nil, nil
 }
 
@@ -92,7 +90,7 @@ type Guest struct {
 	slots   map[uint16]bool
 	dirty   bool // it has prepared something, and so cannot begin again
 	blind   map[quorum.KeyID]bool
-	effects effect
+	effects Effects
 }
 
 // runShipped is prepareCommands for shipped scripts.
@@ -118,7 +116,7 @@ func (p *Participant) runShipped(req quorum.Request, x *forward.Exec, isFirst bo
 
 // outcome returns what the commit has to know of the guest's writes.
 func (g *Guest) outcome(writes []wire.KeyedCell) shippedOutcome {
-	o := shippedOutcome{effects: g.effects}
+	o := shippedOutcome{effects: g.effects.flags}
 	for i := range writes {
 		if key := writes[i].Key; g.blind[quorum.KeyIDOf(key)] {
 			o.blind = append(o.blind, key)
@@ -154,7 +152,7 @@ func (g *Guest) SideOf(slot uint16) int { return g.p.router.Side(slot) }
 
 // Commit implements [TwoPhase]. The real commit is the coordinator's.
 func (g *Guest) Commit(_ context.Context, e Effects) error {
-	g.effects = e.flags
+	g.effects = e
 	return nil
 }
 

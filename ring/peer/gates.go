@@ -8,6 +8,7 @@ package peer
 const (
 	VersionHealth     Version = 8 // usage and readiness in KindHealth, the latter instead of KindHeartbeat, and idle connections that take turns at pings
 	VersionAudit      Version = 8 // KindAudit, and the flag of a confined key in the answer to KindInspect
+	VersionSizes      Version = 8 // the size change and the room on the disk in the answer to a prepare
 	VersionShards     Version = 8 // replica ports in the slot table, and the broadcast of a node that stops
 	VersionDelegation Version = 8 // KindDelegate
 	VersionLeafLog    Version = 8 // KindLeafHistory and KindHolds

@@ -36,6 +36,14 @@ func (c *Cell) DataBytes() int {
 	return n
 }
 
+// NumVisible returns the number of a collection's elements, with a stream's pending entries and other metadata. It is 0 for any other cell.
+func (c *Cell) NumVisible() int {
+	if !c.IsCollection() {
+		return 0
+	}
+	return int(c.of(c.Kind()).visible)
+}
+
 // visibleBytes returns the bytes of the visible fields of a kind. While fields of an expired
 // generation or of another kind wait for tombstone collection, all count as of the same size.
 func (c *Collection) visibleBytes(k Kind) int {

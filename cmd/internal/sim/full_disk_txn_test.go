@@ -39,7 +39,7 @@ func TestTransactionsBesideTwoFullDisks(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			for q := range queues {
 				for range 2 {
-					got := s.do(node, fmt.Sprintf("EVAL redis.call('SET',KEYS[3],1)redis.call('RPOPLPUSH',KEYS[1],KEYS[2]) 3 {%d}wait {%[1]d}active {%[1]d}lock", q))
+					got := s.do(node, fmt.Sprintf("EVAL redis.call('SET',KEYS[3],1)redis.call('LPUSH',KEYS[2],redis.call('LINDEX',KEYS[1],-1)) 3 {%d}wait {%[1]d}active {%[1]d}lock", q))
 					if !strings.Contains(got, "NOQUORUM") || !strings.Contains(got, "disk full") {
 						s.t.Errorf("%s answers %s", node, got)
 					}
@@ -69,17 +69,21 @@ func (s *siteRun) writeTables() {
 	succeed(s.t, s.AwaitSettled())
 }
 
-// A script that frees space runs in whatever order it adds and removes, even when workers have used up their space.
+// Scripts and MULTI are judged by what they have done, in whatever order they add and remove. So a rate limiter takes none of the
+// workers' space, and what frees space runs even when workers have used theirs up.
 func TestScriptsOnFullDisks(t *testing.T) {
-	const upkeep, drain, shrink, never = 0, 1, 2, -1
-	free := []uint64{upkeep: justFull, drain: stallMinFree * 7 / 8, shrink: stallMinFree * 11 / 16}
+	const full, drain, shrink, never = 0, 1, 2, -1
+	free := []uint64{full: justFull, drain: stallMinFree * 7 / 8, shrink: stallMinFree * 11 / 16}
 	scripts := []struct {
 		name, calls string
 		until       int // the last stage at which it runs
 	}{
 		{"producer", "SET new v; RPUSH wait new", never},
 		{"producer that trims", "RPUSH wait " + strings.Repeat("v", 5000) + "; LTRIM wait -9 -1", never},
-		{"pause", "HSET meta paused 1; DEL marker", upkeep},
+		{"producer with a capped log", "LPOP wait; RPUSH wait c; SET new v", never},
+		{"rate limiter", "ZREMRANGEBYSCORE new 0 1; ZADD new 2 visit; EXPIRE new 3600", never},
+		{"worker that locks first", "SET result " + strings.Repeat("v", 200) + "; LPOP wait", drain},
+		{"worker of a stream", "XACK log g 1-1; SET result " + strings.Repeat("v", 200), drain},
 		{"worker", "LPOP wait; SET result " + strings.Repeat("v", 200), drain},
 		{"lock renewal", "SET lock token PX 600000; SREM stalled job", shrink},
 		{"clean", "LSET wait 0 gone; DEL job; LREM wait 0 gone; XADD events * cleaned 1", shrink},
@@ -87,7 +91,8 @@ func TestScriptsOnFullDisks(t *testing.T) {
 	for _, c := range []struct {
 		nodes, full int
 		prefix      string
-	}{{3, 3, "q%d:"}, {3, 2, "q%d:"}, {5, 5, "q%d:"}, {5, 5, "{q%d}"}} {
+		multi       bool
+	}{{3, 3, "q%d:", false}, {3, 2, "q%d:", false}, {5, 5, "q%d:", false}, {5, 5, "{q%d}", false}, {3, 3, "q%d:", true}, {3, 3, "{q%d}", true}} {
 		inSite(t, c.nodes, withMinFreeDisk, func(s *siteRun) {
 			eval := func(queue int, calls string) string {
 				prefix, body := fmt.Sprintf(c.prefix, queue), ""
@@ -96,7 +101,20 @@ func TestScriptsOnFullDisks(t *testing.T) {
 				}
 				return s.do(fmt.Sprint("eu", 1+queue%c.nodes), "EVAL return{"+body+"} 1 "+prefix+"wait")
 			}
+			run := eval
+			if c.multi {
+				run = func(queue int, calls string) string {
+					var commands [][]string
+					for call := range strings.SplitSeq("MULTI; "+calls+"; EXEC", "; ") {
+						commands = append(commands, strings.Fields(strings.Replace(call, " ", " "+fmt.Sprintf(c.prefix, queue), 1)))
+					}
+					return fmt.Sprint(s.client(fmt.Sprint("eu", 1+queue%c.nodes)).Pipeline(commands...))
+				}
+			}
 			for queue := range len(free) * len(scripts) {
+				for _, command := range []string{"XADD KEY 1-1 f v", "XGROUP CREATE KEY g 0", "XREADGROUP GROUP g c STREAMS KEY >"} {
+					s.want("eu1", strings.Replace(command, "KEY", fmt.Sprintf(c.prefix+"log", queue), 1), "")
+				}
 				eval(queue, "RPUSH wait a b; SET lock token; HSET job data "+strings.Repeat("v", 500))
 			}
 			s.writeTables()
@@ -111,8 +129,8 @@ func TestScriptsOnFullDisks(t *testing.T) {
 				}
 				for i, script := range scripts {
 					queue, runs := stage*len(scripts)+i, stage <= script.until
-					before, got := eval(queue, state), eval(queue, script.calls)
-					refused := strings.Contains(got, "NOQUORUM") && strings.Contains(got, "disk full")
+					before, got := eval(queue, state), run(queue, script.calls)
+					refused := (c.multi || strings.Contains(got, "NOQUORUM")) && strings.Contains(got, "disk full")
 					if after := eval(queue, state); refused == runs || (after != before) != runs || strings.Contains(got, "UNCERTAIN") {
 						s.t.Errorf("%+v, stage %d: the %s answers %s, and turns %q into %.200q", c, stage, script.name, got, before, after)
 					}

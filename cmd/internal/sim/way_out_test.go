@@ -113,8 +113,8 @@ type fullRun struct {
 
 	sent  int            // values so far
 	acked map[string]int // by key, the values that were acknowledged
-	// mayStay are the collections with an UNCERTAIN write, which their PEXPIREAT may not have found if they have no other.
-	mayStay map[string]bool
+	// missedExpiries are the commands that have found no key to expire. It may yet appear, if its write was UNCERTAIN.
+	missedExpiries [][]string
 }
 
 // TestWayOut fills disks, applies a remedy while clients go on writing, and requires that all nodes take writes again. A
@@ -125,7 +125,7 @@ func TestWayOut(t *testing.T) {
 		seeds = append(seeds, 199, 280, 14, 15, 215, 1798689565, 1798796675, 91254, 91255, 50125, 50194, 50204, 60234)
 	}
 	for _, seed := range chosenSeeds(seeds) {
-		r := &fullRun{remedy: remedies[seed%uint64(len(remedies))], rng: rand.New(rand.NewPCG(seed, 0)), acked: map[string]int{}, mayStay: map[string]bool{}}
+		r := &fullRun{remedy: remedies[seed%uint64(len(remedies))], rng: rand.New(rand.NewPCG(seed, 0)), acked: map[string]int{}}
 		nodes, o := r.draw(seed)
 		t.Run(fmt.Sprintf("seed=%d,%s", seed, r.name), func(t *testing.T) {
 			t.Logf("%s in %v with %d nodes; small: %v, away: %q", r.filler.name, r.sites, nodes, r.small, r.away)
@@ -193,6 +193,10 @@ func (r *fullRun) run() {
 		r.Node(r.stuck).Disk.SetSize(0)
 	}
 	succeed(r.t, r.AwaitSettled())
+	if len(r.missedExpiries) > 0 { // the runbook's last step
+		r.sendAll(r.missedExpiries)
+		succeed(r.t, r.AwaitSettled())
+	}
 	r.checkData()
 	for _, name := range r.Names() {
 		if n := r.Node(name).Disk.Overrun(); n > 0 {
@@ -268,14 +272,17 @@ func (r *fullRun) addValues() error {
 	}
 	replies, err := r.send(adds...)
 	for i, reply := range replies {
-		if err := firstError([]any{reply}); err == nil {
+		if firstError([]any{reply}) == nil {
 			r.acked[r.keyOf(first+i)]++
-		} else if len(expiries) > 0 && strings.HasPrefix(err.Error(), "UNCERTAIN") {
-			r.mayStay[r.keyOf(first+i)] = true
 		}
 	}
 	if len(expiries) > 0 {
-		r.until("the keys have an expiry", func() error { _, err := r.send(expiries...); return err })
+		r.until("the keys have an expiry", func() (err error) { replies, err = r.send(expiries...); return err })
+		for i, reply := range replies {
+			if reply == int64(0) && r.acked[expiries[i][1]] == 0 {
+				r.missedExpiries = append(r.missedExpiries, expiries[i])
+			}
+		}
 	}
 	return err
 }
@@ -369,7 +376,7 @@ func (r *fullRun) checkData() {
 			succeed(r.t, firstError(append(replies, err)))
 			for i, reply := range replies {
 				key, n := counts[i][1], int(reply.(int64))
-				if mayStay := r.mayStay[key] && r.acked[key] == 0; r.keeps && n < r.acked[key] || r.empties && n > 0 && !mayStay {
+				if r.keeps && n < r.acked[key] || r.empties && n > 0 {
 					r.t.Fatalf("%s has %d values in site %s; %d were acknowledged", key, n, site, r.acked[key])
 				}
 			}
@@ -479,6 +486,26 @@ func (r *fullRun) outlastFullNode() {
 		time.Sleep(time.Until(r.expiry) + 40*time.Second)
 		r.until("writes succeed", r.checkWrites)
 	}
+}
+
+// A rate limiter removes before it adds, but finds nothing to remove for a new visitor. It must leave the workers their space.
+func TestWorkerBesideRateLimiter(t *testing.T) {
+	r := &fullRun{filler: jobFillers[0], rng: rand.New(rand.NewPCG(1, 0)), acked: map[string]int{}, sites: []string{"eu"}}
+	r.empties = true
+	r.apply = func(r *fullRun) {
+		for n := range 200 { // more than that space holds
+			_, _ = r.send(r.commands("MULTI; ZREMRANGEBYSCORE rateNAME 0 1; ZADD rateNAME 2 VALUE; EXPIRE rateNAME 3600; EXEC", n)...)
+			time.Sleep(10 * time.Millisecond)
+		}
+		r.drain()
+	}
+	inSiteWith(t, 3, Options{
+		Seed: 1, Knobs: knobs.Default(), DiskSize: func(string) int64 { return smallDisk },
+		Configure: func(_ string, cfg *config.Config) { cfg.MinFreeDisk = smallFree },
+	}, func(s *siteRun) {
+		r.siteRun = s
+		r.run()
+	})
 }
 
 // A full owner has missed keys that live on, and keys that expire. The other nodes collect the dead ones, although their hints
