@@ -64,7 +64,7 @@ func TestPendingOwnersStandIn(t *testing.T) {
 				}
 				sole := slices.ContainsFunc(table.Ranges(), func(s ring.Segment) bool { return slices.Equal(s.Preference.Owners, []string{down}) })
 				var short *route.ShortageError // for reads: no other node has the owner's data
-				if err := r.nodes[n].Shortage(); errors.As(err, &short) != sole || short != nil && short.Op == "write" {
+				if err := r.nodes[n].Shortage(); errors.As(err, &short) != sole || short != nil && short.Op == route.OpWrite {
 					t.Errorf("%s without %s says %v", n, down, err)
 				}
 			}

@@ -90,7 +90,7 @@ func TestShortageNamesWhoIsMissing(t *testing.T) {
 }
 
 func TestShortageOfSomeKeys(t *testing.T) {
-	e := &route.ShortageError{Slots: 64, Op: "write", Need: 2, Can: 1, Unreachable: []string{"n2", "n3"}}
+	e := &route.ShortageError{Slots: 64, Op: route.OpWrite, Need: 2, Can: 1, Unreachable: []string{"n2", "n3"}}
 	if got := e.Error(); !strings.Contains(got, "64 of 16384 slots") || !strings.Contains(got, "n2, n3 cannot") {
 		t.Error(got)
 	}
@@ -98,7 +98,7 @@ func TestShortageOfSomeKeys(t *testing.T) {
 
 // If every member can be reached, the shortage names the pending owners.
 func TestShortageWhileDataIsOnItsWay(t *testing.T) {
-	e := &route.ShortageError{Slots: ring.Slots, Op: "read", Need: 2, Can: 1, Pending: []string{"n2", "n3"}}
+	e := &route.ShortageError{Slots: ring.Slots, Op: route.OpRead, Need: 2, Can: 1, Pending: []string{"n2", "n3"}}
 	if got, want := e.Error(), "n2, n3 cannot be read yet, so reads fail for every key (a read needs 2 nodes, and has 1)"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}

@@ -89,7 +89,7 @@ func TestAskFails(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	for _, node := range c.nodes {
-		node.fault = func(string, []byte) error { return &route.NoQuorumError{Op: "read", Need: 2, Got: 1} }
+		node.fault = func(string, []byte) error { return &route.NoQuorumError{Op: route.OpRead, Need: 2, Got: 1} }
 	}
 	for _, k := range []string{"a", "b", "c", "d"} {
 		if _, err := b.Ask(words("dynaring.cell " + k)); !faultIs(err, "NOQUORUM") {

@@ -106,7 +106,7 @@ func TestLongReplyIsNeverTorn(t *testing.T) {
 		var reads atomic.Int32
 		n.fault = func(_ string, key []byte) error {
 			if string(key) == "last" && reads.Add(1) == failsAtRead {
-				return &route.NoQuorumError{Op: "read", Need: 2}
+				return &route.NoQuorumError{Op: route.OpRead, Need: 2}
 			}
 			return nil
 		}

@@ -142,7 +142,7 @@ func (n *fakeNode) Route(slot uint16, class command.Class) (string, error) {
 		return "", nil
 	}
 	if owner == "" {
-		return "", &route.NoQuorumError{Op: "route", Need: 1}
+		return "", &route.NoQuorumError{Op: route.OpRoute, Need: 1}
 	}
 	return owner, nil
 }

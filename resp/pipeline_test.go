@@ -93,7 +93,7 @@ func TestVeryManyKeys(t *testing.T) {
 	send(mset[:len(mset)-1], "-ERR wrong number of arguments for 'mset' command\r\n")
 	n.fault = func(op string, key []byte) error {
 		if string(key) == "k0" || string(key) == "k2000" {
-			return &route.NoQuorumError{Op: op, Need: 2, Got: 1}
+			return &route.NoQuorumError{Op: route.Op(op), Need: 2, Got: 1}
 		}
 		return nil
 	}

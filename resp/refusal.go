@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/budget"
 )
 
@@ -14,7 +15,7 @@ const refusalLogInterval = 10 * time.Second
 // does so, whichever node has refused.
 func (b *batch) noteRefusal(st *step, reply []byte) {
 	text, _, _ := bytes.Cut(reply[1:], []byte("\r"))
-	if !budget.IsRefusalText(string(text)) {
+	if !budget.IsRefusal(command.Fault(text)) {
 		return
 	}
 	count := b.s.Counters.MemoryRefusals.Add(1)

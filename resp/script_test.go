@@ -112,7 +112,7 @@ func TestStopTearsNoScript(t *testing.T) {
 // Only a command's own error keeps the other writes of its script or transaction.
 func TestFailureOfNodesLeavesNothing(t *testing.T) {
 	t.Parallel()
-	noQuorum := &route.NoQuorumError{Op: "read", Need: 2}
+	noQuorum := &route.NoQuorumError{Op: route.OpRead, Need: 2}
 	for failure, want := range map[error]string{noQuorum: "-NOQUORUM", errDisk: "-ERR this node"} {
 		for _, lines := range [][]string{
 			{`EVAL "redis.call('set', 'a', 1) redis.call('incr', 'bad')" 0`},

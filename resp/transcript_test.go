@@ -164,7 +164,7 @@ func failWith(t *testing.T, c *fakeCluster, d *datadriven.TestData) string {
 	d.MaybeScanArgs(t, "key", &key)
 	err, ok := map[string]error{
 		"nothing":     nil,
-		"noquorum":    &route.NoQuorumError{Op: op, Need: 2, Got: 1},
+		"noquorum":    &route.NoQuorumError{Op: route.Op(op), Need: 2, Got: 1},
 		"uncertain":   &route.UncertainError{K: 1, W: 2, Dot: vclock.Dot{Actor: vclock.Actor{ID: 1, Inc: 2}, Counter: 7}},
 		"lost":        &route.UncertainError{W: 2, Lost: true},
 		"loading":     ring.ErrLoading,

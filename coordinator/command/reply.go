@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/replica/budget"
 )
 
 // Reply is what a command answers. The zero Reply is null. It may share memory with the
@@ -230,6 +231,34 @@ func (f Fault) Error() string { return string(f) }
 func (f Fault) Code() string {
 	code, _, _ := strings.Cut(string(f), " ")
 	return code
+}
+
+// Blame is the cause of a command's failure.
+type Blame uint8
+
+// The causes.
+const (
+	BlameRequest Blame = iota // any node would answer the same, as with WRONGTYPE
+	BlameCluster              // too few nodes are available now
+	BlameNode                 // the node that ran it has failed, or its disk has
+)
+
+// Blame decodes the cause from a reply, which is all that another node sends of its error. No code but this and Is may
+// depend on a reply's words.
+func (f Fault) Blame() Blame {
+	switch f.Code() {
+	case "UNCERTAIN", "NOQUORUM", "LOADING", "BUSY", "TRYAGAIN":
+		return BlameCluster
+	}
+	if strings.HasPrefix(string(f), "ERR this node") || strings.HasPrefix(string(f), "ERR nothing was stored") {
+		return BlameNode
+	}
+	return BlameRequest
+}
+
+// Is makes the reply to a [budget.Refusal] count as one.
+func (f Fault) Is(target error) bool {
+	return target == budget.ErrRefused && strings.HasPrefix(strings.TrimPrefix(string(f), "ERR "), target.Error())
 }
 
 // Faults in Redis 7's words.

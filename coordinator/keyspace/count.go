@@ -188,7 +188,7 @@ func (k *counter) blocks(ranges []ring.Range, size int) (out []block, err error)
 			owners, need := k.sc.countingOwners(k.v, k.r, uint16(lo), k.failed)
 			if len(owners) < need {
 				k.sc.quorums.Counters.NoQuorum.Add(1)
-				missed := &route.NoQuorumError{Op: "count", Need: need, Got: len(owners), Slots: []ring.Range{{Lo: uint16(lo), Hi: uint16(hi)}}}
+				missed := &route.NoQuorumError{Op: route.OpCount, Need: need, Got: len(owners), Slots: []ring.Range{{Lo: uint16(lo), Hi: uint16(hi)}}}
 				k.sc.addUnreachable(missed, k.v, k.r, ranges, k.failed)
 				return nil, missed
 			}

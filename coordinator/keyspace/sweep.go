@@ -57,7 +57,7 @@ func (sc *Scanner) Sweep(ctx context.Context, asked route.Quorum, dbs wire.DBs, 
 
 // checkReachable fails with *route.NoQuorumError unless R owners of each slot can be reached.
 func (sc *Scanner) checkReachable(v *route.View, r int, ranges []ring.Range) error {
-	missed := &route.NoQuorumError{Op: "scan"}
+	missed := &route.NoQuorumError{Op: route.OpScan}
 	if sc.addUnreachable(missed, v, r, ranges, nil); len(missed.Slots) == 0 {
 		return nil
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -21,6 +20,21 @@ import (
 // Fault maps an error to the text of its RESP error reply; there is no other such table. name
 // prints an actor. known is false for an unexpected error, which the caller has to log.
 func Fault(err error, name func(vclock.Actor) string) (text string, known bool) {
+	_, text, detail := classify(err)
+	if uncertain, ok := detail.(*UncertainError); ok {
+		return uncertainText(uncertain, name), true
+	}
+	if detail != nil {
+		text += detail.Error()
+	}
+	return text, detail != errUnexpected
+}
+
+var errUnexpected = errors.New("this node could not carry out the command: see its log")
+
+// classify returns what is to blame for an error, and its reply: a text, which detail continues unless it is nil.
+func classify(err error) (_ command.Blame, text string, detail error) {
+	const request, cluster, node = command.BlameRequest, command.BlameCluster, command.BlameNode
 	var f command.Fault
 	var uncertain *UncertainError
 	var noQuorum *NoQuorumError
@@ -28,61 +42,61 @@ func Fault(err error, name func(vclock.Actor) string) (text string, known bool) 
 	var refusal budget.Refusal
 	switch {
 	case errors.As(err, &f):
-		return string(f), true
+		return f.Blame(), string(f), nil
 	case errors.As(err, &noQuorum):
-		return "NOQUORUM " + noQuorum.Error(), true
+		return cluster, "NOQUORUM ", noQuorum
 	case errors.As(err, &uncertain):
-		return uncertainText(uncertain, name), true
+		return cluster, "", uncertain
 	case errors.As(err, &readOnly):
-		return "READONLY " + readOnly.Error(), true
+		return request, "READONLY ", readOnly
 	case errors.Is(err, ErrBusy):
-		return "NOQUORUM " + err.Error(), true
+		return cluster, "NOQUORUM ", err
 	case errors.Is(err, ring.ErrLoading), errors.Is(err, ErrNotOwner):
-		return "LOADING " + err.Error(), true
+		return cluster, "LOADING ", err
 	case errors.Is(err, version.ErrBadContext):
-		return "BADCONTEXT " + err.Error(), true
+		return request, "BADCONTEXT ", err
 	case errors.Is(err, version.ErrNotInteger):
-		return string(command.ErrNotInteger), true
+		return request, "", command.ErrNotInteger
 	case errors.Is(err, version.ErrOverflow):
-		return string(command.ErrOverflow), true
+		return request, "", command.ErrOverflow
 	case errors.As(err, &refusal):
-		return string(command.RefusalReply(refusal)), true
+		return request, "ERR ", refusal
 	case errors.Is(err, version.ErrTooManySiblings):
-		return "ERR " + err.Error(), true
+		return request, "ERR ", err
 	case errors.Is(err, storage.ErrDiskFull), errors.Is(err, storage.ErrBatchTooLarge):
-		return "ERR nothing was stored: " + err.Error(), true
+		return node, "ERR nothing was stored: ", err
 	case errors.As(err, new(*BehindError)):
-		return "NOQUORUM " + err.Error(), true
+		return cluster, "NOQUORUM ", err
 	case errors.Is(err, peer.ErrTooLarge):
-		return "ERR " + peer.ErrTooLarge.Error(), true
+		return request, "ERR ", peer.ErrTooLarge
 	case storage.IsDamagedRow(err):
-		return "ERR this node's copy of the key is damaged, and is replaced as soon as enough of the other owners answer: nothing was stored, try again", true
+		return node, "ERR this node's copy of the key is damaged, and is replaced as soon as enough of the other owners answer: nothing was stored, try again", nil
 	case errors.Is(err, replica.ErrClosed), errors.Is(err, storage.ErrClosed):
-		return "ERR this node is shutting down, nothing was stored: connect to another one", true
+		return node, "ERR this node is shutting down, nothing was stored: connect to another one", nil
 	case errors.Is(err, panics.ErrContained):
-		return PanicReply(err), true
+		return request, PanicReply(err), nil
 	case errors.Is(err, storage.ErrFailed):
-		return "ERR this node's data directory failed, it serves nothing until it is started again: see its log", true
+		return node, "ERR this node's data directory failed, it serves nothing until it is started again: see its log", nil
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return "NOQUORUM the request's time was up before enough owners answered", true
+		return cluster, "NOQUORUM the request's time was up before enough owners answered", nil
 	}
-	return "ERR this node could not carry out the command: see its log", false
+	return node, "ERR ", errUnexpected
 }
 
 // PanicReply returns the error reply of a command that has panicked before anything was stored.
 func PanicReply(err error) string { return "ERR " + err.Error() + ": nothing was stored" }
 
 // IsUnavailable reports whether a command has failed because of nodes, and not by an error of its
-// own such as WRONGTYPE. The code of its reply tells, at whichever node the error arose.
+// own such as WRONGTYPE.
 func IsUnavailable(err error) bool {
-	text, _ := Fault(err, func(vclock.Actor) string { return "" })
-	return slices.Contains([]string{"UNCERTAIN", "NOQUORUM", "LOADING", "BUSY", "TRYAGAIN"}, command.Fault(text).Code())
+	blame, _, _ := classify(err)
+	return blame == command.BlameCluster
 }
 
 // IsNodeFault is IsUnavailable, and also true if the node that ran the command has failed, or its disk has.
 func IsNodeFault(err error) bool {
-	text, _ := Fault(err, func(vclock.Actor) string { return "" })
-	return IsUnavailable(err) || strings.HasPrefix(text, "ERR this node") || strings.HasPrefix(text, "ERR nothing was stored")
+	blame, _, _ := classify(err)
+	return blame != command.BlameRequest
 }
 
 // uncertainText prints the write's dot with its node's name instead of the actor's id.

@@ -48,12 +48,25 @@ func RefusedLocally(err error) bool {
 		errors.Is(err, storage.ErrClosed) || errors.Is(err, replica.ErrClosed)
 }
 
+// Op is an operation that needs a quorum.
+type Op string
+
+// The operations.
+const (
+	OpRead        Op = "read"
+	OpReadNew     Op = "read of a new key" // only an owner can say that a key does not exist
+	OpWrite       Op = "write"
+	OpCheck       Op = "check"       // the read before a write
+	OpTransaction Op = "transaction" // locking or preparing
+	OpRoute       Op = "route"
+	OpScan        Op = "scan"
+	OpCount       Op = "count"
+)
+
 // NoQuorumError says that too few nodes could be reached. For a write, nothing was stored. For
 // a read, fewer than Need replicas answered, or no owner did and the fallbacks hold nothing.
 type NoQuorumError struct {
-	// Op is what failed: "read", "write", "check" (the read before a write), "transaction" (locking
-	// or preparing), "route", "scan" or "count".
-	Op   string
+	Op   Op
 	Need int // nodes needed
 	Got  int // nodes that could be reached, or answered
 	// Unknown: no owner answered a read or a check. The fallbacks hold nothing of the key, but
@@ -70,19 +83,19 @@ type NoQuorumError struct {
 // Error says what was needed and what there was.
 func (e *NoQuorumError) Error() string {
 	switch {
-	case e.Op == "write":
+	case e.Op == OpWrite:
 		return fmt.Sprintf("%d of the %d nodes needed for the write can be reached: nothing was stored, try again", e.Got, e.Need)
-	case e.Op == "transaction" && e.Why != "":
+	case e.Op == OpTransaction && e.Why != "":
 		return e.Why
-	case e.Op == "transaction":
+	case e.Op == OpTransaction:
 		return fmt.Sprintf("%d of the %d nodes needed can be reached: nothing was done, try again", e.Got, e.Need)
-	case e.Op == "check" && e.Unknown:
+	case e.Op == OpCheck && e.Unknown:
 		return "no owner of the key answered, and the others keep nothing of it: nothing was stored, try again"
-	case e.Op == "check":
+	case e.Op == OpCheck:
 		return fmt.Sprintf("%d of the %d nodes that have to be read before the write answered: nothing was stored, try again", e.Got, e.Need)
-	case e.Op == "route" && e.Why != "":
+	case e.Op == OpRoute && e.Why != "":
 		return "no node can store it now, nothing was started: " + e.Why
-	case e.Op == "route":
+	case e.Op == OpRoute:
 		return "no node that could run the command can be reached: nothing was started, try again"
 	case e.Unknown:
 		return "no owner of the key answered, and the others keep nothing of it, try again"
@@ -156,4 +169,4 @@ var ErrSlowDisk = errors.New("the disk does not answer in time")
 
 // ErrStuck says that this node's disk makes no progress. Nothing was stored, and another owner
 // is to run the command.
-var ErrStuck = &NoQuorumError{Op: "check", Need: 1}
+var ErrStuck = &NoQuorumError{Op: OpCheck, Need: 1}

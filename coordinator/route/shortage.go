@@ -14,8 +14,8 @@ import (
 // ShortageError says that commands on some slots are answered NOQUORUM now,
 // because too few nodes can be reached, or can store.
 type ShortageError struct {
-	Slots       int      // how many slots are affected
-	Op          string   // "read" or "write"
+	Slots       int // how many slots are affected
+	Op          Op
 	Need, Can   int      // nodes needed, and nodes available in the worst slot
 	Unreachable []string // members that cannot be reached
 	Degraded    []string // members that can be reached, but have lately failed to store
@@ -92,9 +92,9 @@ func (e *ShortageError) failingOps() string {
 		}
 	}
 	switch {
-	case e.Op == "read":
+	case e.Op == OpRead:
 		return "reads"
-	case e.Op != "write":
+	case e.Op != OpWrite:
 		return "some reads"
 	case unreadable == 0:
 		return "writes"
@@ -137,7 +137,7 @@ func (rt *Router) Shortage() error {
 			e.Transient = e.Transient && all.of[n] > Degraded
 		}
 		for _, n := range s.Preference.Pending {
-			if op != "write" && all.of[n] != Unreachable && !slices.Contains(e.Pending, n) {
+			if op != OpWrite && all.of[n] != Unreachable && !slices.Contains(e.Pending, n) {
 				e.Pending = append(e.Pending, n)
 			}
 		}
@@ -174,7 +174,7 @@ func (a *clusterHealth) add(member string, s Health, leaves bool) {
 // have one), and whether reads have none. Fallbacks, which are all other members that are not
 // leaving, count in place of unreachable owners. But only an owner can say that a key does not
 // exist.
-func (a *clusterHealth) missingQuorum(p *ring.Preference, r, w int) (op string, need, can int, lost bool) {
+func (a *clusterHealth) missingQuorum(p *ring.Preference, r, w int) (op Op, need, can int, lost bool) {
 	owners, reach, pending, store := 0, a.reachable, 0, a.writable
 	for _, n := range p.Owners {
 		if a.of[n] != Unreachable {
@@ -201,13 +201,13 @@ func (a *clusterHealth) missingQuorum(p *ring.Preference, r, w int) (op string, 
 	}
 	lost = reach < need || owners == 0
 	if writes := quorumSize(0, w, p.Width); store < writes {
-		return "write", writes, store, lost
+		return OpWrite, writes, store, lost
 	}
 	if reach < need {
-		return "read", need, reach, lost
+		return OpRead, need, reach, lost
 	}
 	if owners == 0 {
-		return "read of a new key", 1, 0, lost
+		return OpReadNew, 1, 0, lost
 	}
 	return "", 0, 0, false
 }

@@ -41,7 +41,7 @@ func (r *refusals) route(router *route.Router, slot uint16) (node string, err er
 			return node, nil
 		}
 		if r.cannotStore != "" {
-			return "", &route.NoQuorumError{Op: "transaction", Need: 1, Why: r.cannotStore}
+			return "", &route.NoQuorumError{Op: route.OpTransaction, Need: 1, Why: r.cannotStore}
 		}
 		delete(r.bySlot, slot)
 	}

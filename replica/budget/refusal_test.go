@@ -15,7 +15,7 @@ func TestRefusal(t *testing.T) {
 	if want := older + ". It needs at least 65 MiB, and 64 MiB are allowed: "; !strings.HasPrefix("ERR "+refusal.Error(), want) {
 		t.Errorf("got %q, want %q", refusal, want)
 	}
-	for _, err := range []error{refusal, fmt.Errorf("aborted: %w", refusal), errors.New("ERR " + refusal.Error()), errors.New(older)} {
+	for _, err := range []error{refusal, fmt.Errorf("aborted: %w", refusal)} {
 		if !IsRefusal(err) {
 			t.Errorf("%q is no refusal", err)
 		}

@@ -10,7 +10,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
-	"github.com/dynaring/dynaring/replica/budget"
 )
 
 // A RENAME in dynaring copies the key. If the disks have no room for that, a large collection is built in place, under
@@ -117,7 +116,7 @@ func (b *builder) sendWatched(ctx context.Context, queue func(redis.Pipeliner) e
 	if err == nil {
 		err = firstError(b.link.conn.TxPipelined(ctx, queue))
 	}
-	if denied || budget.IsRefusal(err) || err != nil && isReplyOf(err, []string{diskFullReply}) {
+	if denied || lacksMemory(err) || err != nil && isReplyOf(err, []string{diskFullReply}) {
 		err = firstError(b.link.conn.Pipelined(ctx, queue))
 		b.inPlace.unfenced = b.inPlace.unfenced || IsTransient(err)
 	}

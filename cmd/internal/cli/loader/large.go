@@ -15,7 +15,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/coordinator/command/datatype"
-	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/rdb"
 )
@@ -291,7 +290,7 @@ func (b *builder) createStream(ctx context.Context) error {
 		empty.Stream.Idempotence = nil
 		err = b.create(ctx, empty)
 	}
-	if budget.IsRefusal(err) {
+	if lacksMemory(err) {
 		return b.createAndClaim(ctx, empty)
 	}
 	return err
@@ -417,7 +416,7 @@ func (b *builder) rename(ctx context.Context, key *Key, replace bool) error {
 		tx.Do(ctx, "del", b.name)
 		return nil
 	}))
-	if budget.IsRefusal(err) { // a RENAME by itself copies in pages
+	if lacksMemory(err) { // a RENAME by itself copies in pages
 		if err = b.link.conn.Do(ctx, expire...).Err(); err == nil {
 			renamed = b.link.conn.Do(ctx, command, b.name, key.Name)
 			err = renamed.Err()

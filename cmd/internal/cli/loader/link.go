@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
@@ -173,6 +174,9 @@ func isReplyOf(err error, beginnings []string) bool {
 	text := strings.TrimPrefix(err.Error(), "EXECABORT Transaction discarded because of: ")
 	return isReply(err) && slices.ContainsFunc(beginnings, func(b string) bool { return strings.HasPrefix(text, b) })
 }
+
+// lacksMemory reports whether a node has refused a request for its --request-memory.
+func lacksMemory(err error) bool { return redis.HasErrorPrefix(err, budget.ErrRefused.Error()) }
 
 // IsTransient reports whether a command may succeed if it is sent again. It may also have taken
 // effect already.

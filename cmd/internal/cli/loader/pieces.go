@@ -14,7 +14,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/coordinator/command/datatype"
-	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -133,7 +132,7 @@ func (r *pieceReader) readList(ctx context.Context) error {
 func (r *pieceReader) scanMembers(ctx context.Context, t *datatype.Type) error {
 	for cursor, count := any("0"), pageSize; ; {
 		reply, err := r.client.Do(ctx, t.Scan, r.key, cursor, "count", count).Slice()
-		if budget.IsRefusal(err) && count > 1 { // the members are long
+		if lacksMemory(err) && count > 1 { // the members are long
 			count /= 8
 			continue
 		}

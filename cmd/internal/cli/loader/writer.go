@@ -12,7 +12,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/coordinator/command/proto"
-	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/storage/rdb"
 )
 
@@ -335,7 +334,7 @@ func (wr *writer) afterComparison(w *write, dump *redis.StringCmd, expiry *redis
 	case missing:
 		w.step = stepCreate
 		return nil
-	case err != nil && !budget.IsRefusal(err) && !(IsRefusal(err) && redis.HasErrorPrefix(err, "the value has")): // too large to be equal
+	case err != nil && !lacksMemory(err) && !(IsRefusal(err) && redis.HasErrorPrefix(err, "the value has")): // too large to be equal
 		return err
 	case expiry.Err() != nil:
 		return expiry.Err()
