@@ -19,7 +19,7 @@ var (
 	// followsAdvice matches a call by which a test takes the command from a finding. The finding is its last text before placeholders.
 	followsAdvice = regexp.MustCompile(`\b(?:followAdvice|adviceFor)\((?:"\w+", )?"([^"]+)"`)
 	// problemOf matches the part of a finding's format that says what is wrong.
-	problemOf = regexp.MustCompile(`(?:do|wait|Sprintf)\("([^":]*[a-z]{2}[^":]*): `)
+	problemOf = regexp.MustCompile(`(?:do|wait|Sprintf)\("([^":]*[a-z]{2}[^":]*)(?:: |")`)
 )
 
 // TestAdviceIsTested: for each finding that prints a command, some test passes the finding's text to followAdvice or
@@ -69,7 +69,7 @@ func statementsWithCommands(t *testing.T, source string) (found []string) {
 			return true
 		}
 		text := source[n.Pos()-file.FileStart : n.End()-file.FileStart]
-		if printsCommand.MatchString(strings.NewReplacer("SIGHUP", "", "NTP", "", "f.Command()", "").Replace(text)) {
+		if printsCommand.MatchString(strings.NewReplacer("SIGHUP", "", "NTP", "", "f.Command", "").Replace(text)) {
 			found = append(found, text)
 		}
 		return false

@@ -40,11 +40,11 @@ func (s *siteRun) awaitStall(work stall.Work, text string) {
 		})
 	})
 	findings := s.status("eu1").Findings()
-	i := slices.IndexFunc(findings, func(f report.Finding) bool { return strings.Contains(f.Text, found.Job) })
+	i := slices.IndexFunc(findings, func(f report.Finding) bool { return strings.Contains(f.String(), found.Job) })
 	if i < 0 || findings[i].Severity != report.ActionNeeded || found.For < stall.After {
 		s.t.Fatalf("%+v is shown as %v", found, findings)
 	}
-	s.t.Log(findings[i].Text)
+	s.t.Log(findings[i].String())
 	if n, err := infoNumber(s.client(found.Node), "dynaring_stalled_jobs"); n == 0 {
 		s.t.Errorf("%s counts no stalled job: %v", found.Node, err)
 	}
@@ -118,7 +118,7 @@ func TestStalledByAMemberThatIsDown(t *testing.T) {
 		for _, work := range []stall.Work{stall.Leave, stall.Collection, stall.Handoff} {
 			s.awaitStall(work, "eu3 cannot be reached")
 		}
-		if status := s.status("eu2"); status.Findings()[0].Problem() != "eu3 is down" || len(status.StallFindings()) != 1 {
+		if status := s.status("eu2"); status.Findings()[0].Problem != "eu3 is down" || len(status.StallFindings()) != 1 {
 			t.Errorf("the findings are %v", status.Findings())
 		}
 		s.want("eu1", "DCLUSTER LEAVE eu4 FORCE", "OK")

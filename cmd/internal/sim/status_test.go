@@ -18,7 +18,7 @@ func (s *siteRun) awaitFinding(node, text string) {
 }
 
 func hasFinding(status report.Status, text string) bool {
-	return slices.ContainsFunc(status.Findings(), func(f report.Finding) bool { return strings.Contains(f.Text, text) })
+	return slices.ContainsFunc(status.Findings(), func(f report.Finding) bool { return strings.Contains(f.String(), text) })
 }
 
 func (s *siteRun) awaitNoFindings(node string) {

@@ -56,9 +56,9 @@ func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name str
 				name, report.ChangeCommand(t.Args(), "remove "+name))
 		}
 		for _, f := range slices.Concat(s.LackOfRoom(), s.StallFindings()) {
-			if !saidStalls[f.Problem()] {
-				saidStalls[f.Problem()] = true
-				fmt.Fprintln(a.Stdout, f.Text)
+			if !saidStalls[f.Problem] {
+				saidStalls[f.Problem] = true
+				fmt.Fprintln(a.Stdout, f.String())
 			}
 		}
 		last, leaver = s, m

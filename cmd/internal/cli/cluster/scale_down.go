@@ -293,7 +293,7 @@ func (d *scaleDown) checkRoom(ctx context.Context, client *redis.Client, leavers
 // pod which is to stay still leaves, as after a scale-down that was given up.
 func (d *scaleDown) notes() (notes []string) {
 	for _, f := range d.last.LackOfRoom() {
-		notes = append(notes, f.Text)
+		notes = append(notes, f.String())
 	}
 	for _, m := range d.last.Members {
 		if _, ours := d.set.podOrdinal(m.Name); ours && m.Leaving && !d.set.deletes(m.Name) {

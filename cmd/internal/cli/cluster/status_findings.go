@@ -76,18 +76,18 @@ func (p statusPrinter) printFindings(s report.Status, found report.Findings) {
 // wrapped, so that it can be copied.
 func (p statusPrinter) printFinding(prefix string, f report.Finding) {
 	if p.width == 0 {
-		fmt.Fprintln(p.w, prefix+f.Text)
+		fmt.Fprintln(p.w, prefix+f.String())
 		return
 	}
-	p.printWrapped(prefix, f.Problem())
+	p.printWrapped(prefix, f.Problem)
 	switch {
 	case f.Transfer != nil && f.Transfer.Done >= 0:
 		fmt.Fprintln(p.w, indent+progressBar(f.Transfer.Done), f.Transfer.Numbers())
-	case f.Advice() != "":
-		p.printWrapped(indent, f.Advice())
+	case f.Advice != "":
+		p.printWrapped(indent, f.Advice)
 	}
-	if command := f.Command(); command != "" {
-		fmt.Fprintln(p.w, indent+"  "+command)
+	if f.Command != "" {
+		fmt.Fprintln(p.w, indent+"  "+f.Command)
 	}
 }
 

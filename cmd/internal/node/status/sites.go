@@ -91,7 +91,7 @@ func (r *Reporter) problemsOf(v *gossip.View, site *ring.Ring, found map[string]
 	}
 	for _, f := range s.Findings() {
 		if f.Severity == report.ActionNeeded {
-			problems = append(problems, f.Problem())
+			problems = append(problems, f.Problem)
 		}
 	}
 	return problems

@@ -15,13 +15,13 @@ func (s Status) LackOfRoom() (out Findings) {
 			full = strings.Join(s.membersWhere(isFull), ", ")
 		}
 		if m.Leaving && !IsDown(m) && full != "" {
-			out.do("%s is leaving, but the disk is full at %s: let another node join, or free space; or cancel the leave: %s",
-				m.Name, full, s.command("leave "+m.Name+" --cancel"))
+			out.do("%s is leaving, but the disk is full at %s", m.Name, full).advise("let another node join, or free space; or cancel the leave:").
+				run(s.command("leave " + m.Name + " --cancel"))
 		}
 	}
 	if len(out) == 0 && receivers != "" {
-		out.do("there is no room at %s for the slots that are to move there: free space, or let another node join; "+
-			"or take the change back, by setting the former weight or having the new node leave", receivers)
+		out.do("there is no room at %s for the slots that are to move there", receivers).advise("free space, or let another node join; " +
+			"or take the change back, by setting the former weight or having the new node leave")
 	}
 	return out
 }
@@ -37,8 +37,9 @@ func (s Status) addIgnoredFlags(out *Findings) {
 			flags, has = append(flags, "--zone "+m.IgnoredZone), append(has, fmt.Sprintf("zone %q", m.Zone))
 		}
 		if given := strings.Join(flags, " "); given != "" {
-			out.do("%s runs with %s, but has %s: a node keeps what it had before, or what the node had that it replaces. "+
-				"Correct its settings and restart it, or apply them: %s", m.Name, given, strings.Join(has, " and "), s.planCommand("set "+m.Name+" "+given))
+			out.do("%s runs with %s, but has %s", m.Name, given, strings.Join(has, " and ")).
+				advise("a node keeps what it had before, or what the node had that it replaces. " +
+					"Correct its settings and restart it, or apply them:").run(s.planCommand("set " + m.Name + " " + given))
 		}
 	}
 }

@@ -22,15 +22,13 @@ func (s Status) Findings() Findings {
 	var out Findings
 	s.addOutages(&out)
 	for _, why := range s.Incompatible {
-		out.do("%s", why)
+		out.relay(why)
 	}
 	for _, k := range groupLinks(s.links(otherSecret)) {
 		if len(k.others) == 1 {
-			out.do("%s and %s have different --cluster-secrets, or one has none: start the one that is wrong again, with the right one",
-				k.who, k.others[0])
+			out.do("%s and %s have different --cluster-secrets, or one has none", k.who, k.others[0]).advise("start the one that is wrong again, with the right one")
 		} else {
-			out.do("%s has another --cluster-secret than %s, or none: start it again with theirs",
-				k.who, strings.Join(k.others, ", "))
+			out.do("%s has another --cluster-secret than %s, or none", k.who, strings.Join(k.others, ", ")).advise("start it again with theirs")
 		}
 	}
 	down, missed := s.down()
@@ -40,11 +38,11 @@ func (s Status) Findings() Findings {
 		s.addCondition(m, &out)
 	}
 	if s.Unasked != "" {
-		out.do("%s runs an older release, and cannot show all problems of %s: ask that node", s.Self, s.Unasked)
+		out.do("%s runs an older release, and cannot show all problems of %s", s.Self, s.Unasked).advise("ask that node")
 	}
 	s.addUserFiles(&out)
 	for _, why := range s.BackupProblems {
-		out.do("%s", why)
+		out.relay(why)
 	}
 	s.addMissingPasswords(&out)
 	s.addSites(&out)
@@ -71,7 +69,7 @@ func (s Status) Findings() Findings {
 	out = append(out, s.StallFindings()...) // after the findings that may be their cause
 	s.addSiblings(&out)
 	for _, t := range s.Transfers() {
-		out = append(out, Finding{Severity: Converging, Text: t.String(), Transfer: &t})
+		out = append(out, Finding{Severity: Converging, Problem: t.Node + " " + t.What, Advice: t.Numbers(), Transfer: &t})
 	}
 	if len(down) == 0 {
 		for _, m := range s.Members {
@@ -90,9 +88,9 @@ func (s Status) addAbsent(missed []string, out *Findings) {
 		switch name := m.Name; {
 		case !slices.Contains(missed, name):
 		case m.Failure != "":
-			out.do("%s has failed: %s", name, m.Failure)
+			out.do("%s has failed", name).advise("%s", m.Failure)
 		case m.OneWay:
-			out.do("%s runs and reaches %s, but %s cannot reach it: see its firewall and its routes for the peer port", name, s.Self, s.Self)
+			out.do("%s runs and reaches %s, but %s cannot reach it", name, s.Self, s.Self).advise("see its firewall and its routes for the peer port")
 		case m.Silent:
 			silent = append(silent, name)
 		default:
@@ -106,17 +104,17 @@ func (s Status) addAbsent(missed []string, out *Findings) {
 	switch len(ended) {
 	case 0:
 	case 1:
-		out.do("%s is down: start it again on its host, where its log says why it stopped.%s "+
-			"If its disk is lost, start it with an empty --data-dir. Only if it is gone for good%s: %s",
-			ended[0], meanwhile, s.removalRisk(ended[0]), s.removalCommand(ended[0]))
+		out.do("%s is down", ended[0]).advise("start it again on its host, where its log says why it stopped.%s "+
+			"If its disk is lost, start it with an empty --data-dir. Only if it is gone for good%s:", meanwhile, s.removalRisk(ended[0])).
+			run(s.removalCommand(ended[0]))
 	default:
-		out.do("%s are down: start them again on their hosts, where their logs say why they stopped.%s "+
-			"If one has lost its disk, start it with an empty --data-dir. Only if one is gone for good%s: %s",
-			strings.Join(ended, ", "), meanwhile, s.removalRisk(ended...), s.removalCommand(ended...))
+		out.do("%s are down", strings.Join(ended, ", ")).advise("start them again on their hosts, where their logs say why they stopped.%s "+
+			"If one has lost its disk, start it with an empty --data-dir. Only if one is gone for good%s:", meanwhile, s.removalRisk(ended...)).
+			run(s.removalCommand(ended...))
 	}
 	for _, name := range silent {
-		out.do("%s does not answer, and may still be running: see whether its process is frozen, its machine down, or the network cut. "+
-			"It catches up by itself when it is back; if it is gone for good%s: %s", name, s.removalRisk(name), s.removalCommand(name))
+		out.do("%s does not answer, and may still be running", name).advise("see whether its process is frozen, its machine down, or the network cut. "+
+			"It catches up by itself when it is back; if it is gone for good%s:", s.removalRisk(name)).run(s.removalCommand(name))
 	}
 }
 
@@ -145,9 +143,9 @@ func (s Status) addOutages(out *Findings) {
 	for _, why := range whys {
 		names := strings.Join(who[why], ", ")
 		if why[0] == "taking-over" {
-			out.wait("%s cannot serve every key yet: %s", names, why[1])
+			out.wait("%s cannot serve every key yet", names).advise("%s", why[1])
 		} else {
-			out.do("%s cannot serve every key: %s", names, why[1])
+			out.do("%s cannot serve every key", names).advise("%s", why[1])
 		}
 		(*out)[len(*out)-1].Outage = true
 	}
@@ -186,36 +184,33 @@ func (s Status) addCondition(m Member, out *Findings) {
 	case "", "ok", "leaving", "noquorum", "taking-over", otherSecretCondition, incompatible: // reported elsewhere
 	case "loading", "stopping":
 		if m.Condition == "stopping" || s.ownSite().State != siteLoading { // or the site is the finding
-			out.wait("%s takes no commands: %s", name, m.Reason)
+			out.wait("%s takes no commands", name).advise("%s", m.Reason)
 		}
 	case "stalled", "ejected":
-		out.do("%s", m.Reason)
+		out.relay(m.Reason)
 	default:
-		out.do("%s cannot serve every key: %s", name, m.Reason)
+		out.do("%s cannot serve every key", name).advise("%s", m.Reason)
 		(*out)[len(*out)-1].Outage = m.Condition == "disk-full" && s.tooFewHaveRoom()
 	}
 	if m.Lost > 0 {
-		out.do("%s has %d damaged keys that no other node has: its log names them; write them anew, and look for a failing disk",
-			name, m.Lost)
+		out.do("%s has %d damaged keys that no other node has", name, m.Lost).advise("its log names them; write them anew, and look for a failing disk")
 	}
 	for _, why := range []string{m.Disk, m.Certificate, m.Clock, m.Bound} {
-		if why != "" && !slices.ContainsFunc(*out, func(f Finding) bool { return f.Text == why }) {
-			out.do("%s", why) // several members may report the same clock skew
+		if why != "" && !slices.ContainsFunc(*out, func(f Finding) bool { return f.String() == why }) {
+			out.relay(why) // several members may report the same clock skew
 		}
 	}
 	if m.UsersStale {
 		out.wait("%s goes by the users that it last knew, until it reaches half of the members", name)
 	}
 	if m.UsersLag > 0 {
-		out.wait("%s has yet to learn the latest changes to the users: it lacks %d",
-			name, m.UsersLag)
+		out.wait("%s has yet to learn the latest changes to the users", name).advise("it lacks %d", m.UsersLag)
 	}
 	if isNewlySilent(m) {
-		out.wait("%s has not answered just now, and may be frozen or overloaded: ask again", name)
+		out.wait("%s has not answered just now, and may be frozen or overloaded", name).advise("ask again")
 	}
 	if blind := s.unreachableFrom(m); len(blind) > 0 {
-		out.do("%s does not answer %s, though both are up: if that lasts, look at the network between them",
-			name, strings.Join(blind, ", "))
+		out.do("%s does not answer %s, though both are up", name, strings.Join(blind, ", ")).advise("if that lasts, look at the network between them")
 	}
 }
 
@@ -224,10 +219,10 @@ func (s Status) addDeparture(m Member, missed bool, out *Findings) {
 	if heir := m.Successor; heir != "" {
 		name := m.Name
 		if IsDown(m) {
-			out.do("%s is down, and %s is to take its place: start %s with --join; or start %s again, and take that back: %s",
-				name, heir, heir, name, s.command("replace "+name+" --cancel"))
+			out.do("%s is down, and %s is to take its place", name, heir).advise("start %s with --join; or start %s again, and take that back:", heir, name).
+				run(s.command("replace " + name + " --cancel"))
 		} else {
-			out.do("%s is to take the place of %s: start it with --join; or take that back: %s", heir, name, s.command("replace "+name+" --cancel"))
+			out.do("%s is to take the place of %s", heir, name).advise("start it with --join; or take that back:").run(s.command("replace " + name + " --cancel"))
 		}
 	}
 	switch {
@@ -236,23 +231,25 @@ func (s Status) addDeparture(m Member, missed bool, out *Findings) {
 		gone := s.downAndLeaving()
 		switch most := s.N - s.W; {
 		case len(gone) <= most && m.SoleSlots > 0:
-			out.do("%s is down, and cannot hand over what only it has: start it again; if it is gone for good, give that up: %s", m.Name, s.removalCommand(m.Name))
+			out.do("%s is down, and cannot hand over what only it has", m.Name).advise("start it again; if it is gone for good, give that up:").
+				run(s.removalCommand(m.Name))
 		case len(gone) <= most || !s.anyTransfer():
-			out.wait("%s is leaving, and is down: the others take over what it owned", m.Name)
+			out.wait("%s is leaving, and is down", m.Name).advise("the others take over what it owned")
 		case gone[0] == m.Name: // one finding for all of them
-			out.do("%s are leaving, and are down: what only they have cannot be taken over. Start one of them again; if they are gone for good, give that up: %s",
-				strings.Join(gone, ", "), s.planCommand("remove "+gone[0]+" --force"))
+			out.do("%s are leaving, and are down", strings.Join(gone, ", ")).
+				advise("what only they have cannot be taken over. Start one of them again; if they are gone for good, give that up:").
+				run(s.planCommand("remove " + gone[0] + " --force"))
 		}
 	case len(s.downPendingOwners()) > 0:
 		otherwise := "say"
 		if s.stayingMembers() < s.N {
 			otherwise = "let another node join, say"
 		}
-		out.do("%s is leaving, and waits for %s, down now: start %[2]s again; or %s %s once more, and others that are up take over instead. "+
-			"It may not stop until %[2]s is back or removed",
-			m.Name, strings.Join(s.downPendingOwners(), ", "), otherwise, s.command("leave "+m.Name+" --wait 0"))
+		down := strings.Join(s.downPendingOwners(), ", ")
+		out.do("%s is leaving, and waits for %s, down now", m.Name, down).advise("start %s again; or %s %s once more, and others that are up take over instead. "+
+			"It may not stop until %[1]s is back or removed", down, otherwise, s.command("leave "+m.Name+" --wait 0"))
 	default:
-		out.wait("%s is leaving: the others take over what it owns, and then it stops", m.Name)
+		out.wait("%s is leaving", m.Name).advise("the others take over what it owns, and then it stops")
 	}
 }
 

@@ -139,7 +139,7 @@ func TestFindings(t *testing.T) {
 			for i, f := range found {
 				got = max(got, f.Severity)
 				if i > 0 {
-					more = append(more, f.Text)
+					more = append(more, f.String())
 				}
 			}
 			if line := c.s.Headline(found); got != c.want || !strings.HasPrefix(line, c.line) || strings.Join(more, "\n") != strings.Join(c.more, "\n") {
@@ -159,7 +159,7 @@ func TestSuggestionsNameTheNode(t *testing.T) {
 		s.Connection = " -a 10.0.0.1:7001"
 		var lines []string
 		for _, f := range s.Findings() {
-			lines = append(lines, f.Text)
+			lines = append(lines, f.String())
 		}
 		if got := strings.Join(lines, "\n"); !strings.Contains(got, want) {
 			t.Errorf("%s\nwant %s", got, want)
@@ -173,7 +173,7 @@ func TestAdviceCountsOnlyMembersThatStay(t *testing.T) {
 	for n, wanted := range map[int][]string{1: {"cluster remove n2", "start n2 again; or say"}, 2: {"cluster replace n2", "or let another node join, say"}} {
 		s.N = n
 		for _, want := range wanted {
-			if !slices.ContainsFunc(s.Findings(), func(f Finding) bool { return strings.Contains(f.Text, want) }) {
+			if !slices.ContainsFunc(s.Findings(), func(f Finding) bool { return strings.Contains(f.String(), want) }) {
 				t.Errorf("at N = %d, no finding says %q: %v", n, want, s.Findings())
 			}
 		}

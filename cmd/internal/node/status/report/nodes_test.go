@@ -57,12 +57,11 @@ func TestParseReadsBothFormsOfAReply(t *testing.T) {
 func TestPartsOfAFinding(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string][3]string{
-		"n1 is connecting to n2":     {"n1 is connecting to n2", "", ""},
-		"n1 has failed: sync: EIO":   {"n1 has failed", "sync: EIO", ""},
-		"x: or: dynaring cluster go": {"x", "or:", "dynaring cluster go"},
+		"n1 is connecting to n2":   {"n1 is connecting to n2", "", ""},
+		"n1 has failed: sync: EIO": {"n1 has failed", "sync: EIO", ""},
 	} {
-		f := Finding{Text: text}
-		if got := [3]string{f.Problem(), f.Advice(), f.Command()}; got != want {
+		f := new(Findings).relay(text)
+		if got := [3]string{f.Problem, f.Advice, f.Command}; got != want || f.String() != text {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}
 	}

@@ -31,10 +31,10 @@ func (s Status) addNewcomers(out *Findings) {
 	for _, name := range slices.Sorted(maps.Keys(bySite)) {
 		nodes := strings.Join(bySite[name], ", ")
 		if _, exists := s.Site(name); exists || name == "" {
-			out.do("%s cannot join the cluster yet: the log there says why", nodes)
+			out.do("%s cannot join the cluster yet", nodes).advise("the log there says why")
 		} else {
-			out.do("%s cannot join, because the cluster has no site %s: correct --site or, if it is a new site, add it: %s",
-				nodes, name, s.planCommand("site add "+name+this))
+			out.do("%s cannot join, because the cluster has no site %s", nodes, name).advise("correct --site or, if it is a new site, add it:").
+				run(s.planCommand("site add " + name + this))
 		}
 	}
 }
@@ -47,15 +47,15 @@ func (s Status) addBlockedUDP(out *Findings) {
 		receivers[from] = append(receivers[from], b.To)
 	}
 	for _, from := range slices.Sorted(maps.Keys(receivers)) {
-		out.do("UDP is blocked from %s to %s: changes spread slowly, and nodes may be taken for dead. Open the gossip port for UDP as well as TCP",
-			from, strings.Join(receivers[from], ", "))
+		out.do("UDP is blocked from %s to %s", from, strings.Join(receivers[from], ", ")).
+			advise("changes spread slowly, and nodes may be taken for dead. Open the gossip port for UDP as well as TCP")
 	}
 }
 
 // addMissingPasswords adds the members that admit clients whom others ask for a password.
 func (s Status) addMissingPasswords(out *Findings) {
 	if len(s.NoPassword) > 0 {
-		out.do("other nodes ask for a password, but not %s: clients there reach all data without one. Set requirepass in each node's configuration, and send SIGHUP or restart",
-			strings.Join(s.NoPassword, ", "))
+		out.do("other nodes ask for a password, but not %s", strings.Join(s.NoPassword, ", ")).
+			advise("clients there reach all data without one. Set requirepass in each node's configuration, and send SIGHUP or restart")
 	}
 }

@@ -105,11 +105,11 @@ func (s Status) addSites(out *Findings) {
 			s.addChange(site, line, out)
 		}
 		if len(site.Full) > 0 && len(s.Sites) > 1 {
-			out.do("site %s is full at %s: a node with a full disk stores only deletes, also from other sites. Delete keys, free space, or enlarge the disk",
-				site.Name, strings.Join(site.Full, ", "))
+			out.do("site %s is full at %s", site.Name, strings.Join(site.Full, ", ")).
+				advise("a node with a full disk stores only deletes, also from other sites. Delete keys, free space, or enlarge the disk")
 		}
 		if site.Own && len(site.Behind) > 0 {
-			out.wait("site %s catches up: reads here can miss writes of site %s", site.Name, strings.Join(site.Behind, ", "))
+			out.wait("site %s catches up", site.Name).advise("reads here can miss writes of site %s", strings.Join(site.Behind, ", "))
 		}
 		if !site.Own {
 			s.addLink(site, out)
@@ -117,11 +117,11 @@ func (s Status) addSites(out *Findings) {
 		}
 	}
 	if large, small := s.extremeSites(); s.Eviction != "" && len(large.Nodes) > max(len(small.Nodes), s.N) {
-		out.do("site %s holds less under max-data than site %s: it refuses writes first, or evicts keys from all sites. Give both %s",
-			small.Name, large.Name, Plural(len(large.Nodes), "node"))
+		out.do("site %s holds less under max-data than site %s", small.Name, large.Name).
+			advise("it refuses writes first, or evicts keys from all sites. Give both %s", Plural(len(large.Nodes), "node"))
 	}
 	if vital := s.vitalSites(); len(vital) > 0 && len(s.lastingSites()) > 2 {
-		out.do("site %s has half of all nodes or more: without it, no majority can change users and settings. Add nodes to the other sites", vital[0])
+		out.do("site %s has half of all nodes or more", vital[0]).advise("without it, no majority can change users and settings. Add nodes to the other sites")
 	}
 }
 
@@ -134,13 +134,13 @@ func (s Status) addChange(site Site, line string, out *Findings) {
 	}
 	switch {
 	case !site.Stuck:
-		out.wait("%s", line)
+		out.relay(line).Severity = Converging
 	case site.Vacancies > 0 && found:
-		out.do("%s. If the name is wrong: %s", line, at.planCommand("site remove "+site.Name))
+		out.relay(fmt.Sprintf("%s. If the name is wrong: ", line)).run(at.planCommand("site remove " + site.Name))
 	case site.Moving != "" && s.ownSite().isLasting():
-		out.do("%s. This site can take the home at once, although a lock may then be held twice: %s", line, s.takeHomeCommand(site.Moving))
+		out.relay(fmt.Sprintf("%s. This site can take the home at once, although a lock may then be held twice: ", line)).run(s.takeHomeCommand(site.Moving))
 	default:
-		out.do("%s", line)
+		out.relay(line)
 	}
 	(*out)[len(*out)-1].Outage = site.Stuck && site.Moving != ""
 }
@@ -153,19 +153,20 @@ func (s Status) takeHomeCommand(databases string) string {
 func (s Status) addLink(site Site, out *Findings) {
 	name := site.Name
 	if site.Held {
-		out.do("an operator has suspended replication with site %s: no writes pass to it or from it. When they should again: %s", name, s.command("site resume "+name))
+		out.do("an operator has suspended replication with site %s", name).advise("no writes pass to it or from it. When they should again:").
+			run(s.command("site resume " + name))
 	}
 	switch {
 	case site.IsAway():
-		out.do("site %s does not answer: see whether the link is cut or its nodes are down. %s Only if it is gone for good: %s",
-			name, s.whileAway(site), s.planCommand("site remove "+name+" --force"))
+		out.do("site %s does not answer", name).advise("see whether the link is cut or its nodes are down. %s Only if it is gone for good:", s.whileAway(site)).
+			run(s.planCommand("site remove " + name + " --force"))
 		if site.Homes != "" && s.ownSite().isLasting() {
-			out.do("site %s is the home of databases %s: clients here cannot write them. If it is lost, take them, although a lock may then be held twice: %s",
-				name, site.Homes, s.takeHomeCommand(site.Homes))
+			out.do("site %s is the home of databases %s", name, site.Homes).
+				advise("clients here cannot write them. If it is lost, take them, although a lock may then be held twice:").run(s.takeHomeCommand(site.Homes))
 		}
 	case site.Held, site.State == siteLoading, s.ownSite().State == siteLoading:
 	case site.State == siteSuspended:
-		out.wait("site %s answers again: its suspension is about to end", name)
+		out.wait("site %s answers again", name).advise("its suspension is about to end")
 	default:
 		addSiteLag(site, out)
 	}
@@ -175,17 +176,17 @@ func (s Status) addLink(site Site, out *Findings) {
 func addSiteLag(site Site, out *Findings) {
 	switch name, lag := site.Name, site.Lag.Round(time.Second); {
 	case site.Hints > 0:
-		out.wait("site %s lags by %v: it is given %s that it has missed. If that number grows, the link is too slow, or that site is slow or full",
-			name, lag, Plural(int(site.Hints), "write"))
+		out.wait("site %s lags by %v", name, lag).
+			advise("it is given %s that it has missed. If that number grows, the link is too slow, or that site is slow or full", Plural(int(site.Hints), "write"))
 	case site.State == siteCatchingUp && site.Unsynced > 0:
-		out.wait("site %s catches up: the sites compare their data, with %s to go", name, Plural(int(site.Unsynced), "slot"))
+		out.wait("site %s catches up", name).advise("the sites compare their data, with %s to go", Plural(int(site.Unsynced), "slot"))
 	case site.State == siteCatchingUp:
-		out.wait("site %s catches up: reads there can miss writes of other sites", name)
+		out.wait("site %s catches up", name).advise("reads there can miss writes of other sites")
 	case site.Lag >= slowHint:
-		out.wait("site %s lags by %v: if that lasts, the link or that site is too slow", name, lag)
+		out.wait("site %s lags by %v", name, lag).advise("if that lasts, the link or that site is too slow")
 	}
 	if site.InboundLag >= slowHint {
-		out.wait("this site lags behind site %s by %v: reads here can miss what was written there since", site.Name, site.InboundLag.Round(time.Second))
+		out.wait("this site lags behind site %s by %v", site.Name, site.InboundLag.Round(time.Second)).advise("reads here can miss what was written there since")
 	}
 }
 
@@ -223,14 +224,14 @@ func (s Status) statusCommand() string { return commandPrefix + "status" + s.Con
 // addRemoteNodes adds the problems of another site's nodes. Only a node of that site has the details.
 func (s Status) addRemoteNodes(site Site, out *Findings) {
 	if down := site.down(); len(down) > 0 && !site.IsAway() {
-		out.do("%s does not reach %s in site %s: meanwhile no site collects tombstones. Ask there: %s",
-			s.Self, strings.Join(down, ", "), site.Name, s.askedIn(site).statusCommand())
+		out.do("%s does not reach %s in site %s", s.Self, strings.Join(down, ", "), site.Name).advise("meanwhile no site collects tombstones. Ask there:").
+			run(s.askedIn(site).statusCommand())
 	}
 	if len(site.Problems) > 0 {
-		out.do("in site %s, %s: ask there what to do: %s", site.Name, strings.Join(site.Problems, "; "), s.askedIn(site).statusCommand())
+		out.do("in site %s, %s", site.Name, strings.Join(site.Problems, "; ")).advise("ask there what to do:").run(s.askedIn(site).statusCommand())
 	}
 	if len(site.Silent) > 0 {
-		out.wait("no answer just now from %s in site %s: ask again", strings.Join(site.Silent, ", "), site.Name)
+		out.wait("no answer just now from %s in site %s", strings.Join(site.Silent, ", "), site.Name).advise("ask again")
 	}
 }
 

@@ -71,7 +71,7 @@ func TestSiteFindings(t *testing.T) {
 		for i, want := range c.texts {
 			got := s.Headline(found)
 			if i > 0 {
-				got = found[i].Text
+				got = found[i].String()
 			}
 			if !strings.Contains(got+"\n", want) {
 				t.Errorf("%s: %q lacks %q", name, got, want)

@@ -43,13 +43,12 @@ func (s Status) StallFindings() (out Findings) {
 		}
 	}
 	for _, st := range failing {
-		out.do("%s is stalled at %s: %s has made no progress for %v, and its last error is %q. %s"+
-			"Mend the cause, and the work resumes by itself. If you find none, restart the node that the error names, or else %[3]s",
-			st.Job, strings.Join(nodes[st.Job], ", "), st.Node, st.For, st.Error, stallEffects[stall.Work(st.Work)])
+		out.do("%s is stalled at %s", st.Job, strings.Join(nodes[st.Job], ", ")).advise("%s has made no progress for %v, and its last error is %q. %s"+
+			"Mend the cause, and the work resumes by itself. If you find none, restart the node that the error names, or else %[1]s", st.Node, st.For, st.Error, stallEffects[stall.Work(st.Work)])
 	}
 	for _, members := range slices.Sorted(maps.Keys(waiting)) {
 		jobs := slices.Compact(slices.Sorted(slices.Values(waiting[members])))
-		out.do("background work waits for %s: %s will resume once all nodes reach %[1]s again", members, english.WordSeries(jobs, "and"))
+		out.do("background work waits for %s", members).advise("%s will resume once all nodes reach %s again", english.WordSeries(jobs, "and"), members)
 	}
 	return out
 }

@@ -21,7 +21,7 @@ func TestStallFindings(t *testing.T) {
 		"background work waits for n4: hinted handoff to n4 and tombstone collection will resume",
 	}
 	got := s.Findings()
-	if got.Verdict() != "To do" || !slices.EqualFunc(got, want, func(f Finding, text string) bool { return strings.HasPrefix(f.Text, text) }) {
+	if got.Verdict() != "To do" || !slices.EqualFunc(got, want, func(f Finding, text string) bool { return strings.HasPrefix(f.String(), text) }) {
 		t.Errorf("got %v", got)
 	}
 }

@@ -34,29 +34,31 @@ func (s Status) addTasks(out *Findings) {
 		at := strings.Join(s.membersWhere(func(m Member) bool { return hasTask(m, Task(task)) }), ", ")
 		switch Task(task) {
 		case ReloadFailed:
-			out.do("the last SIGHUP has failed at %s: the log says why. Mend the configuration, or a restart may fail too, and send SIGHUP again", at)
+			out.do("the last SIGHUP has failed at %s", at).advise("the log says why. Mend the configuration, or a restart may fail too, and send SIGHUP again")
 		case RestartNeeded:
-			out.do("changed settings wait for a restart of %s: the log names them. Restart one node at a time", at)
+			out.do("changed settings wait for a restart of %s", at).advise("the log names them. Restart one node at a time")
 		case RescuePassword:
-			out.do("--rescue-password is set at %s: the user rescue may do everything. Remove it once you are back in, and send SIGHUP", at)
+			out.do("--rescue-password is set at %s", at).advise("the user rescue may do everything. Remove it once you are back in, and send SIGHUP")
 		case RevokedPassword:
-			out.do("the user default has lost a password, but --requirepass keeps it valid at %s: change or remove that setting at every node", at)
+			out.do("the user default has lost a password, but --requirepass keeps it valid at %s", at).advise("change or remove that setting at every node")
 		case SecondSecret:
-			out.do("--cluster-secret-also has been set for a day at %s: two secrets are valid. Finish the rotation, and remove it", at)
+			out.do("--cluster-secret-also has been set for a day at %s", at).advise("two secrets are valid. Finish the rotation, and remove it")
 		case TLSTransition:
-			out.do("--peer-tls-transition has been on for a day at %s: peers without TLS are accepted. Finish the change, and remove it", at)
+			out.do("--peer-tls-transition has been on for a day at %s", at).advise("peers without TLS are accepted. Finish the change, and remove it")
 		case DiskLow:
-			out.do("under a fifth of the disk is free at %s: enlarge it, or add a node, before writes are refused", at)
+			out.do("under a fifth of the disk is free at %s", at).advise("enlarge it, or add a node, before writes are refused")
 		case HistoryLong:
-			out.do("the history of members is over three quarters full at %s: at its limit, no node can join, leave or be removed. It is compacted once every member is upgraded and has answered: start or remove the members that are down", at)
+			out.do("the history of members is over three quarters full at %s", at).
+				advise("at its limit, no node can join, leave or be removed. It is compacted once every member is upgraded and has answered: start or remove the members that are down")
 		case NoReplicaPort:
-			out.do("a replica port could not be opened at %s: the log says why. Free the port or set --replica-addr or --cluster-replica-addr, and restart", at)
+			out.do("a replica port could not be opened at %s", at).
+				advise("the log says why. Free the port or set --replica-addr or --cluster-replica-addr, and restart")
 		case QuorumOfOne:
 			if s.quorumOfOneIsLeftOver() {
-				out.do("--r 1 --w 1 is set only at %s: reads can miss acknowledged writes. Restart with the quorums of the other nodes", at)
+				out.do("--r 1 --w 1 is set only at %s", at).advise("reads can miss acknowledged writes. Restart with the quorums of the other nodes")
 			}
 		default:
-			out.do("%s reports a task that this program does not know: ask with a newer one about %s", at, task)
+			out.do("%s reports a task that this program does not know", at).advise("ask with a newer one about %s", task)
 		}
 	}
 }
@@ -79,8 +81,8 @@ func (s Status) addMissingZones(out *Findings) {
 	without := s.membersWhere(func(m Member) bool { return m.Zone == "" && m.IgnoredZone == "" && !m.Leaving })
 	zoned := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Zone != "" })
 	if len(without) > 0 && zoned && len(s.Members) > s.N {
-		out.do("other members have a zone, but not %s: copies of a key may share a failure domain. Give each its zone: %s",
-			strings.Join(without, ", "), s.planCommand("set "+without[0]+" --zone <zone>"))
+		out.do("other members have a zone, but not %s", strings.Join(without, ", ")).advise("copies of a key may share a failure domain. Give each its zone:").
+			run(s.planCommand("set " + without[0] + " --zone <zone>"))
 	}
 }
 
@@ -95,7 +97,7 @@ func (s Status) addDifferingSetting(flag string, valueOf func(Member) string, ou
 		}
 	}
 	if len(groups) > 1 {
-		out.do("--%s is %s: a client may not find its keys at another node. Restart one node at a time, until all have the same",
-			flag, strings.Join(groups, ", but "))
+		out.do("--%s is %s", flag, strings.Join(groups, ", but ")).
+			advise("a client may not find its keys at another node. Restart one node at a time, until all have the same")
 	}
 }

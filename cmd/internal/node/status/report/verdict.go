@@ -20,33 +20,31 @@ const (
 // Finding is one problem, with advice.
 type Finding struct {
 	Severity Severity
-	Outage   bool      // clients get errors
-	Text     string    // the problem, the advice and the command, with colons between
+	Outage   bool // clients get errors
+	Problem  string
+	Advice   string    // may be empty
+	Command  string    // a command line for the operator to copy; may be empty
 	Transfer *Transfer // set if the finding is data on the move
 }
 
 // commandPrefix begins every command that a finding suggests.
 const commandPrefix = "dynaring cluster "
 
-// Problem returns the part of the text that says what is wrong.
-func (f Finding) Problem() string {
-	problem, _, _ := strings.Cut(f.Text, ": ")
-	return problem
-}
-
-// Advice returns the part of the text between the problem and the command; it may be empty.
-func (f Finding) Advice() string {
-	_, advice, _ := strings.Cut(f.Text, ": ")
-	return strings.TrimSpace(strings.TrimSuffix(advice, f.Command()))
-}
-
-// Command returns the command line with which the text ends, if any.
-func (f Finding) Command() string {
-	if _, words, ok := strings.Cut(f.Text, ": "+commandPrefix); ok {
-		return commandPrefix + words
+// String returns the finding as one line.
+func (f Finding) String() string {
+	rest := strings.TrimSpace(f.Advice + " " + f.Command)
+	if rest == "" {
+		return f.Problem
 	}
-	return ""
+	return f.Problem + ": " + rest
 }
+
+func (f *Finding) advise(format string, args ...any) *Finding {
+	f.Advice = fmt.Sprintf(format, args...)
+	return f
+}
+
+func (f *Finding) run(command string) { f.Command = command }
 
 // ChangeCommand returns a command line, for the operator to copy, that makes a membership change.
 // connection is as in [Status].
@@ -57,12 +55,23 @@ func ChangeCommand(connection, words string) string {
 // Findings are all problems of a cluster.
 type Findings []Finding
 
-func (f *Findings) do(format string, args ...any) {
-	*f = append(*f, Finding{Severity: ActionNeeded, Text: fmt.Sprintf(format, args...)})
+func (f *Findings) add(one Finding) *Finding {
+	*f = append(*f, one)
+	return &(*f)[len(*f)-1]
 }
 
-func (f *Findings) wait(format string, args ...any) {
-	*f = append(*f, Finding{Severity: Converging, Text: fmt.Sprintf(format, args...)})
+func (f *Findings) do(format string, args ...any) *Finding {
+	return f.add(Finding{Severity: ActionNeeded, Problem: fmt.Sprintf(format, args...)})
+}
+
+func (f *Findings) wait(format string, args ...any) *Finding {
+	return f.add(Finding{Severity: Converging, Problem: fmt.Sprintf(format, args...)})
+}
+
+// relay adds a finding that a node has sent as one line, with its advice after a colon.
+func (f *Findings) relay(line string) *Finding {
+	problem, advice, _ := strings.Cut(line, ": ")
+	return f.do("%s", problem).advise("%s", strings.TrimSpace(advice))
 }
 
 // sort puts outages first, then the findings that need action.
@@ -105,7 +114,7 @@ func (f Findings) Verdict() string {
 // Headline says in a line whether all is well, and, if not, what to do first.
 func (s Status) Headline(found Findings) string {
 	if len(found) > 0 {
-		return found.Verdict() + ": " + found[0].Text
+		return found.Verdict() + ": " + found[0].String()
 	}
 	nodes, n, where := len(s.Members), s.N, ""
 	if len(s.Sites) > 1 {
