@@ -103,7 +103,7 @@ type Command struct {
 	// Touch says what the command means for LRU and LFU eviction.
 	Touch Touch
 
-	// MayGrow marks a command that can need more disk space, and so is refused on a full disk.
+	// MayGrow marks a command that can need more disk space.
 	// NewTable sets it for commands with the flag "denyoom", and for writes that replace a key:
 	// RENAME stores the new key before it removes the old one.
 	MayGrow bool
