@@ -53,7 +53,7 @@ func TestShortageIsWhatClientsSee(t *testing.T) {
 			}
 			var short *route.ShortageError
 			if errors.As(err, &short) {
-				if seen[short.Op] = true; short.Minor {
+				if seen[string(short.Op)] = true; short.Minor {
 					t.Errorf("away %04b: a node in the minority has a minor shortage: %v", away, err)
 				}
 			}
