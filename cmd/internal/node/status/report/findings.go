@@ -63,8 +63,8 @@ func (s Status) Findings() Findings {
 		s.addDeparture(m, slices.Contains(missed, m.Name), &out)
 	}
 	if s.Unscannable != "" {
-		out.do("scans, DBSIZE and backups fail, because too few owners are up for %s: bring the missing owners back. "+
-			"Commands on single keys can use other nodes in an owner's place, so they may fail in fewer slots, or in none", s.Unscannable)
+		out.do("scans, DBSIZE and backups fail, because too few owners are up for %s", s.Unscannable).advise("bring the missing owners back. " +
+			"Commands on single keys can use other nodes in an owner's place, so they may fail in fewer slots, or in none")
 	}
 	out = append(out, s.StallFindings()...) // after the findings that may be their cause
 	s.addSiblings(&out)
