@@ -43,6 +43,9 @@ func (m *multiKey) readSnapshot(keys [][]byte) (command.Reply, error) {
 
 // readValidated is optimistic concurrency control for a long read. It compares the keys' fingerprints from before
 // and after the read, so that writers need not wait. Only if a key has changed does it read again, under the slot's lock.
+//
+// ReadAtOneMoment cannot do this job. Only ordered reads have the ages that it judges by, but one slot has to be atomic
+// at any R, and beside a failure too.
 func (p *Pipeline) readValidated(ctx context.Context, db uint8, keys [][]byte, read func() error) error {
 	defer p.waiveWriteQuorum()()
 	watches := make([]command.Request, len(keys))

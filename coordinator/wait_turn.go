@@ -51,7 +51,7 @@ func (w *Waiter) pop(ctx context.Context, p *Pipeline, called []int) (reply comm
 		w.turn.Order = waitq.Moving
 	}
 	if h := w.held; h != nil && w.queued { // it is pinned
-		if reply, err = w.popFirst(ctx, p, []int{h.place}, false); err != nil || w.held != nil || !reply.IsNothing() {
+		if reply, err = w.popFirst(ctx, p, []int{h.place}); err != nil || w.held != nil || !reply.IsNothing() {
 			return reply, err
 		}
 		if w.timers[h.place].Stop(); w.wait.Keys() == 1 {
@@ -70,13 +70,18 @@ func (w *Waiter) pop(ctx context.Context, p *Pipeline, called []int) (reply comm
 	if err != nil {
 		return reply, err
 	}
-	return w.popFirst(ctx, p, append(earlier, last), false)
+	return w.popFirst(ctx, p, append(earlier, last))
 }
 
 // popOnly is the first try of a client with one key. It probes if the key had nothing the last time.
-func (w *Waiter) popOnly(ctx context.Context, p *Pipeline, key []int) (command.Reply, error) {
+func (w *Waiter) popOnly(ctx context.Context, p *Pipeline, key []int) (reply command.Reply, err error) {
 	questions, cache := w.probeIDs(), &w.queues.Probes().empty
-	reply, err := w.popFirst(ctx, p, key, len(cache.lookup(questions)) > 0)
+	if len(cache.lookup(questions)) > 0 {
+		key, err = w.existingKeys(ctx, p, key)
+	}
+	if err == nil {
+		reply, err = w.popFirst(ctx, p, key)
+	}
 	for _, q := range questions {
 		cache.record(q, command.Drained{}, err == nil && reply.IsNothing())
 	}
@@ -92,7 +97,7 @@ func (w *Waiter) popAny(ctx context.Context, p *Pipeline, keys []int) (command.R
 	if p.moment = nil; err != nil {
 		return command.Reply{}, err
 	}
-	reply, err := w.popFirst(ctx, p, keys, false)
+	reply, err := w.popFirst(ctx, p, keys)
 	if err == nil && reply.IsNothing() && !allEmpty && !w.Held() {
 		w.tryBeforeTimeout(0)
 	}
@@ -107,12 +112,8 @@ func (w *Waiter) tryBeforeTimeout(place int) {
 	}
 }
 
-// popFirst tries keys one after the other, until one has something or holds the client back. With
-// probe, it tries only those that exist.
-func (w *Waiter) popFirst(ctx context.Context, p *Pipeline, keys []int, probe bool) (reply command.Reply, err error) {
-	if probe {
-		keys, err = w.existingKeys(ctx, p, keys)
-	}
+// popFirst tries keys one after the other, until one has something or holds the client back.
+func (w *Waiter) popFirst(ctx context.Context, p *Pipeline, keys []int) (reply command.Reply, err error) {
 	before := w.held
 	w.held = nil
 	passed := passedKeys{}
