@@ -114,9 +114,9 @@ type counted struct {
 	runs *atomic.Int32
 }
 
-func (c counted) Begin(o txn.Options) txn.TwoPhase {
+func (c counted) Begin(o txn.Options, earlier *txn.Refusals) txn.TwoPhase {
 	c.runs.Add(1)
-	return c.Coordinator.Begin(o)
+	return c.Coordinator.Begin(o, earlier)
 }
 
 // Clients that all use one hot key, and one key of their own, queue for the lock: hardly any
@@ -194,7 +194,7 @@ func TestSetDuringATransaction(t *testing.T) {
 			do := r.client()
 			for _, n := range r.names {
 				do(r.nodes[n], "SET k old")
-				tx := r.nodes["n1"].Begin(txn.Options{Session: txn.Session{Env: &command.Env{}}})
+				tx := r.nodes["n1"].Begin(txn.Options{Session: txn.Session{Env: &command.Env{}}}, new(txn.Refusals))
 				try := func(line string) string {
 					x := forward.Exec{Proto: proto.RESP2, Commands: []forward.Command{{Slot: key("k").Slot, Class: command.RMW, Args: bytes.Fields([]byte(line)), InTxn: true, Key: key("k")}}}
 					if err := tx.Prepare(context.Background(), &txn.Batch{Exec: x}); err != nil {

@@ -263,7 +263,7 @@ func TestLockedSlotHoldsUpOnlyItsScripts(t *testing.T) {
 			r.setSync(name, time.Millisecond)
 		}
 		count := func(name string) error {
-			_, err := r.scriptWith(n, txn.Options{Slots: []uint16{key(name).Slot}, MayMerge: true}, func(call caller) error {
+			_, err := r.scriptWith(n, txn.Options{Slots: []uint16{key(name).Slot}, MergeBytes: 1}, func(call caller) error {
 				call("INCR %s", name)
 				return nil
 			})

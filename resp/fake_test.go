@@ -270,7 +270,7 @@ func (n *fakeNode) ReachesOtherSite() bool { return false }
 // Merger returns one that merges nothing, as fakeTwoPhase takes no locks.
 func (n *fakeNode) Merger() *txn.Merger { return txn.NewMerger() }
 
-func (n *fakeNode) Begin(txn.Options) txn.TwoPhase {
+func (n *fakeNode) Begin(txn.Options, *txn.Refusals) txn.TwoPhase {
 	return fakeTwoPhase{n, map[string]*version.Cell{}}
 }
 
@@ -303,10 +303,9 @@ func (t fakeTwoPhase) Prepare(ctx context.Context, x *txn.Batch) error {
 
 func (fakeTwoPhase) Commit(context.Context, txn.Effects) error { return nil }
 func (fakeTwoPhase) Written(uint16) []wire.Key                 { return nil }
-func (fakeTwoPhase) Slots() []uint16                           { return nil }
 func (fakeTwoPhase) SideOf(uint16) int                         { return 0 }
 
-func (t fakeTwoPhase) Abort() {
+func (t fakeTwoPhase) Abort() []uint16 {
 	t.n.mu.Lock()
 	defer t.n.mu.Unlock()
 	for name, cell := range t.undo {
@@ -314,6 +313,7 @@ func (t fakeTwoPhase) Abort() {
 			delete(t.n.cells, name)
 		}
 	}
+	return nil
 }
 
 func (fakeTwoPhase) Lock(context.Context, []uint16, bool) ([]uint16, error) { return nil, nil }

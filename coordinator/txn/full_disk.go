@@ -38,13 +38,13 @@ func (t *twoPhase) admit() (_ storage.Purpose, err error) {
 		change = change.Plus(l.disk.change)
 	}
 	purpose := storage.PurposeOf(t.effects.has(grows), change)
-	if t.opts.isMerged() && purpose != storage.Delete {
+	if t.opts.Merged > 0 && purpose != storage.Delete {
 		purpose = storage.Growth // a producer must not pass with a worker; after a refusal, each runs by itself
 	}
 	for _, l := range t.leaders {
 		if len(l.writes) > 0 && purpose < l.disk.admits {
 			l.cannotStore, err = l.disk.refusal, ErrRetry
-			t.opts.refusals.add(t.m.router, l)
+			t.refusals.add(t.m.router, l)
 		}
 	}
 	return purpose, err

@@ -8,15 +8,15 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 )
 
-// refusals are, by slot, the nodes that have answered a transaction with stateElsewhere. Its next
+// Refusals are, by slot, the nodes that have answered a transaction with stateElsewhere. Its next
 // attempts go to the other owners, which then request the slots' leadership as after any change.
-type refusals struct {
+type Refusals struct {
 	bySlot      map[uint16][]string
 	cannotStore string // why the last of them has refused, if it cannot store
 }
 
 // add records that a leader has refused its slots.
-func (r *refusals) add(router *route.Router, l *leader) {
+func (r *Refusals) add(router *route.Router, l *leader) {
 	if r.bySlot == nil {
 		r.bySlot = map[uint16][]string{}
 	}
@@ -30,7 +30,7 @@ func (r *refusals) add(router *route.Router, l *leader) {
 
 // route returns the node that is to lead a slot. Once all owners have refused it, they are tried
 // again, unless the cause is a disk: no stand-in replaces owners that can be reached.
-func (r *refusals) route(router *route.Router, slot uint16) (node string, err error) {
+func (r *Refusals) route(router *route.Router, slot uint16) (node string, err error) {
 	if refused := r.bySlot[slot]; len(refused) > 0 {
 		node, standIn, err := router.RouteAround(slot, command.RMW, refused)
 		for standIn && r.cannotStore != "" { // the router prefers them to degraded owners, which may still admit what frees space

@@ -53,12 +53,20 @@ type ScriptHost func(g *Guest, q route.Quorum, scripts []Shipment) error
 // SetScriptHost sets what runs shipped scripts. Until then their coordinators have to.
 func (p *Participant) SetScriptHost(h ScriptHost) { p.host.Store(&h) }
 
-// ship has the leaders run scripts. If one cannot, ship returns that script, and the attempt is over.
+// shipAndFetch has the leaders run scripts, and send the cells of keys. After an error the attempt is over. culprit is
+// the script that its leader cannot run, if that is the cause.
+func (t *Txn) shipAndFetch(scripts []*Shipment, keys []wire.Key) (culprit *Shipment, err error) {
+	if culprit, err = t.ship(scripts); err == nil {
+		err = t.fetchKeys(keys)
+	}
+	return culprit, err
+}
+
 func (t *Txn) ship(scripts []*Shipment) (culprit *Shipment, _ error) {
 	for _, s := range scripts {
 		s.Outcome = nil
 	}
-	if len(scripts) == 0 || t.failures.shipAttempts >= maxShipAttempts || !t.opts.Workspace {
+	if len(scripts) == 0 || t.failures.shipAttempts >= maxShipAttempts {
 		return nil, nil
 	}
 	t.failures.shipAttempts++
@@ -160,10 +168,7 @@ func (g *Guest) Commit(_ context.Context, e Effects) error {
 func (g *Guest) Lock(context.Context, []uint16, bool) ([]uint16, error) { return nil, nil }
 
 // Abort implements [TwoPhase]. The coordinator aborts once it has the response.
-func (g *Guest) Abort() {}
-
-// Slots implements [TwoPhase].
-func (g *Guest) Slots() []uint16 { return nil }
+func (g *Guest) Abort() []uint16 { return nil }
 
 // Written implements [TwoPhase]. A host runs no command that reads the keyspace.
 func (g *Guest) Written(uint16) []wire.Key { return nil }

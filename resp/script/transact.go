@@ -57,15 +57,20 @@ func (s *Runner) RunBatch(c *dispatch.Caller, jobs []*Job) bool {
 
 func (s *Runner) transact(c *dispatch.Caller, jobs []*Job) error {
 	c.PublishCommand() // CLIENT LIST shows who waits, and who runs a script that takes long
-	o := txn.Options{Workspace: true, Indivisible: true, Merged: len(jobs) - 1, MayMerge: s.MayMerge(jobs[0].name)}
+	o := txn.Options{Workspace: true, IfLarge: txn.Undivided}
 	o.Slots = make([]uint16, 0, len(jobs[0].slots)*len(jobs))
 	for _, j := range jobs {
 		o.Slots = append(o.Slots, j.slots...)
 		for _, arg := range j.Args[2:] {
-			o.ArgBytes += len(arg)
+			o.MergeBytes += len(arg)
 		}
 	}
-	if len(jobs) == 1 {
+	if !s.MayMerge(jobs[0].name) {
+		o.MergeBytes = 0
+	}
+	if len(jobs) > 1 {
+		o.Merged = len(jobs)
+	} else {
 		o.Busy = BusyPolicy(c, jobs[0].function != nil)
 	}
 	if c.Keys.Txn() == nil {
