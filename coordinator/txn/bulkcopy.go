@@ -23,11 +23,6 @@ func (t *Txn) LockForCopy(slots []uint16) error {
 	return nil
 }
 
-// copiesKey reports whether a call reads all of its key, to make another key of it.
-func copiesKey(c *command.Call) bool {
-	return c.CopiesKey && c.Projection().IsWhole()
-}
-
 // copiesBulk reports whether a call may copy a very large collection.
 func (t *Txn) copiesBulk(c *command.Call) bool { return copiesKey(c) && t.cluster.MayBeBulk(c.Key) }
 

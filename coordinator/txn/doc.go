@@ -3,34 +3,47 @@
 // docs/design/transactions.md describes the protocols, and each failure. The files in
 // coordinator/testdata/traces show their messages, one by one.
 //
-// The coordinator is the node that the client is connected to ([Manager]):
+// Begin with attempt, in engine.go: it locks, runs, prepares and commits. Each file below calls only into later ones,
+// except where the engine enters itself: a merged commit is a [Run], a leader runs shipped scripts within a prepare, and a node
+// serves its own messages.
 //
-//	engine.go      Run: attempts and retries
-//	txn.go         what a transaction's body may do; WATCH; effects.go sums its calls up
-//	protocol.go    the choice of a protocol
-//	onephase.go    one-phase commit: one slot, no lock
-//	twophase.go    two-phase commit, first phase: the leaders prepare the commands
-//	workspace.go   the first phase of a script: its calls run here, and the leaders validate them
-//	ship.go        that of a script whose slot is not here: its leader runs it
-//	acquire.go     takes the slot locks, in lock order; lease.go renews their leases
-//	reroute.go     chooses another owner when a leader cannot prepare; retry.go, when it cannot run a command
-//	commit.go      second phase: commit record, commit at the leaders, replication
-//	full_disk.go   which transactions a full disk admits
-//	merge.go       group commit: one two-phase commit for the transactions that wait at this node
-//	units.go       MSET and DEL of one slot, which survive the death of their leader
-//	perslot.go     a one-phase commit for each slot, for what is too large
-//	bulkcopy.go    RENAME and COPY of very large collections
+// A transaction ([Txn]) runs at the coordinator, which is the node that the client is connected to:
+//
+//	units.go      MSET and DEL of one slot, which survive the death of their leader
+//	engine.go     Run: attempts and retries
+//	txn.go        what a transaction's body may do; WATCH
+//	merge.go      group commit: one two-phase commit for the transactions that wait at this node
+//	ship.go       a script whose slot is not here: its leader runs it
+//	workspace.go  any other script: its calls run here, and the leaders validate them
+//	protocol.go   the choice of a protocol
+//	bulkcopy.go   RENAME and COPY of very large collections
+//	perslot.go    a one-phase commit for each slot, for what is too large
+//	onephase.go   one-phase commit: one slot, no lock
+//	state.go      what an attempt has done so far
+//
+// One attempt at two-phase commit ([TwoPhase]):
+//
+//	commit.go       second phase: commit record, commit at the leaders, replication
+//	full_disk.go    which transactions a full disk admits
+//	twophase.go     first phase: the leaders prepare the commands
+//	second_site.go  the keys that another site has to confirm
+//	acquire.go      takes the slot locks, in lock order; lease.go renews their leases
+//	reroute.go      chooses another owner when a leader cannot prepare
 //
 // A participant is a node that leads one of the slots, or holds the commit record ([Participant]):
 //
-//	participant.go    serves the messages (message.go), which call.go sends
-//	lock.go           grants slot locks (package locktable), and expires their leases
-//	prepare.go        prepares, commits and aborts; replies.go bounds the replies
+//	serve.go          serves the messages, grants slot locks, and expires their leases
+//	order.go          leadership for SET and reads, which wait for no failing node
 //	leadership.go     slot leadership: one node at a time runs a slot's read-modify-writes
-//	order.go          the same for SET and reads, which wait for no failing node
 //	takeover.go       failover: what a node waits for before it leads in place of a crashed one
-//	commit_record.go  stores commit records at W nodes
 //	recover.go        recovers in-doubt transactions
+//	commit_record.go  stores commit records at W nodes
+//	prepare.go        prepares, commits and aborts; replies.go bounds the replies
+//	retry.go          repeats commands that a leader has refused
+//	call.go           sends the messages
+//	lock.go           the holders of slot locks (package locktable)
+//
+// All of them use the definitions in participant.go, message.go, effects.go and options.go.
 //
 // The engine never makes a write of a two-phase commit visible before the commit point, never waits
 // for a lock out of lock order, and never runs a body again after its writes may have taken effect.

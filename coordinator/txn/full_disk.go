@@ -23,14 +23,6 @@ type diskReport struct {
 	refusal string             // of the earlier purposes
 }
 
-func (p *Participant) reportDisk(l *lockHolder) diskReport {
-	r := diskReport{change: l.SizeChange().Plus(l.shippedChange)}
-	if admits, err := p.replica.FirstAdmitted(); err != nil {
-		r.admits, r.refusal = admits, err.Error()
-	}
-	return r
-}
-
 // admit returns the transaction's purpose, and ErrRetry if a leader has no room for it.
 func (t *twoPhase) admit() (_ storage.Purpose, err error) {
 	change := t.effects.change

@@ -155,3 +155,21 @@ func (p *Participant) awaitCommits(mark uint64) {
 		_ = p.replica.AwaitQueued(ctx) // at the timeout the takeover goes ahead in any case
 	}
 }
+
+func (l *leaderState) absences() []absence {
+	if all := l.absent.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+// markCutOff sets the cutOff of an absent node.
+func (l *leaderState) markCutOff(node string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	all := slices.Clone(l.absences())
+	if at := slices.IndexFunc(all, func(a absence) bool { return a.node == node }); at >= 0 {
+		all[at].cutOff = true
+		l.absent.Store(&all)
+	}
+}

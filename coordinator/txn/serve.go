@@ -1,0 +1,243 @@
+package txn
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn/locktable"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
+)
+
+// ServeTxn handles a Message from another node. stale says that the message is older than
+// wire.MaxMessageAge. ServeTxn never blocks.
+func (p *Participant) ServeTxn(node string, body []byte, stale bool, from route.Answerer) {
+	t := p.locks
+	m, err := DecodeMessage(body)
+	if err == nil && !stale && m.Kind == msgLead { // also during shutdown, so that others can take over
+		p.grantLeadership(node, m, from)
+		return
+	}
+	if err == nil && !stale && m.Kind == MsgCommit { // inline, so the commit may share a batch with the writes that follow it
+		p.CommitPrepared(m.ID, m.Mark, func(a Response) { from.Reply(a.append(nil, &m.Exec)) })
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch {
+	case stale:
+		from.Fail(peer.CodeStale, "the transaction message was sent too long ago")
+	case err != nil:
+		from.Fail(peer.CodeMalformed, err.Error())
+	case t.closed:
+		from.Fail(peer.CodeClosed, replica.ErrClosed.Error())
+	case t.messages.Load() >= maxMessages:
+		from.Fail(peer.CodeOverloaded, "too many transactions wait on this node")
+	default:
+		t.messages.Add(1)
+		t.jobs.Go(func() {
+			defer t.messages.Add(-1)
+			p.router.NoteUnreachable(node, m.Exec.Unreachable)
+			answer := p.handleMessage(node, m)
+			from.Reply(answer.append(nil, &m.Exec))
+		})
+	}
+}
+
+// handleMessage handles a message from a node ("" is this one). It may block.
+func (p *Participant) handleMessage(node string, m *Message) (a Response) {
+	switch m.Kind {
+	case MsgAbort:
+		p.abortPrepared(m.ID, false)
+		return a
+	case MsgRenew:
+		return Response{State: p.renewLease(m.ID, m.Refusal)}
+	case msgFindRecord:
+		return Response{Writes: p.localRecord(m.ID)}
+	case msgRecover:
+		p.recoverLocal()
+		return a
+	case msgIsRunning:
+		return p.answerIsRunning(m.Subject)
+	case msgHasLed:
+		return p.answerHasLed(m)
+	case msgBarrier:
+		p.awaitCommits(m.Mark)
+		return a
+	}
+	if m.Mark == 1 && p.router.IsCutOff(node, m.Exec.Quorum) { // it holds no lock here yet
+		return failedResponse(route.ErrNotOwner)
+	}
+	if refusal := p.locks.refusalFor(m); refusal != "" && m.Kind != msgLockFree {
+		return Response{State: StateRefused, Reason: string(refusal)}
+	}
+	l, state := p.grantLocks(node, m, &a)
+	if state != locktable.Granted {
+		return Response{State: state}
+	}
+	defer p.endPrepare(m.ID, l)
+	if m.Mark > l.lastMark+1 { // a restart has lost a prepare, and a duplicate of the first has locked again
+		return Response{State: locktable.Lost}
+	}
+	l.lastMark = max(l.lastMark, m.Mark)
+	if !p.leadLockedSlots(l, m.Slots) {
+		return Response{State: locktable.Lost}
+	}
+	mayMint := m.forWorkspace && l.LockSlots(m.Slots) == nil
+	if len(m.Exec.Commands) > 0 {
+		a = p.prepareCommands(l, node, m)
+	}
+	if a.forWorkspace, a.sendsDisk, a.disk = m.forWorkspace, m.asksDisk, p.reportDisk(l); mayMint {
+		a.minter = p.replica.Minter()
+	}
+	return a
+}
+
+// Run recovers in-doubt transactions until ctx ends, and then releases all locks.
+func (p *Participant) Run(ctx context.Context) {
+	var recovery sync.WaitGroup
+	recovery.Go(func() { p.runRecovery(ctx) })
+	<-ctx.Done()
+	p.drainLocks()
+	recovery.Wait()
+}
+
+// drainLocks runs at shutdown. It grants no new locks, gives the holders one lease to finish,
+// and aborts the rest as in doubt.
+func (p *Participant) drainLocks() {
+	t := p.locks
+	t.mu.Lock()
+	t.draining = true
+	t.mu.Unlock()
+	for began := time.Now(); t.held.Load() > 0 && time.Since(began) < LockLease; {
+		time.Sleep(route.PollInterval)
+	}
+	for range 2 { // a job's write may wait for a lock, and an abort may wait for a job's prepare
+		t.mu.Lock()
+		t.closed = true
+		left := slices.Collect(maps.Keys(t.holders))
+		t.mu.Unlock()
+		for _, id := range left {
+			p.abortPrepared(id, true)
+		}
+		t.jobs.Wait()
+	}
+}
+
+// grantLocks acquires the locks that a message asks for, and waits for them for at most
+// lockWait. If the result is Granted, the caller must call endPrepare. For msgLockFree it moves the slots
+// that are not free from the message to the response.
+func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHolder, locktable.State) {
+	t, woken := p.locks, make(chan struct{}, 1)
+	t.mu.Lock()
+	if t.isReleased(m.ID) || (t.draining || p.opts.Serving != nil && !p.opts.Serving()) && t.holders[m.ID] == nil {
+		t.mu.Unlock()
+		return nil, locktable.Lost
+	}
+	if m.Kind == msgLockFree {
+		isFree := func(slot uint16) bool { return t.table.IsFree(slot, m.ID) }
+		a.notFree = slices.DeleteFunc(slices.Clone(m.Slots), isFree)
+		m.Slots = slices.DeleteFunc(slices.Clone(m.Slots), func(slot uint16) bool { return !isFree(slot) })
+	}
+	state := t.table.Acquire(m.ID, m.Slots, m.Kind == MsgContinue, time.Now().Add(LockLease), func() { woken <- struct{}{} })
+	if state == locktable.Waiting && m.Kind == MsgTryLock {
+		t.table.Release(m.ID)
+		t.mu.Unlock()
+		return nil, state
+	}
+	if !t.checkScheduled {
+		t.checkScheduled = true
+		time.AfterFunc(leaseCheckInterval, p.expireLeases)
+	}
+	t.mu.Unlock()
+	if state == locktable.Waiting {
+		timer := time.NewTimer(lockWait)
+		defer timer.Stop()
+		select {
+		case <-woken:
+			state = locktable.Granted
+		case <-timer.C:
+		}
+	}
+	if state != locktable.Granted {
+		return nil, state
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l := t.holders[m.ID]
+	switch {
+	case t.isReleased(m.ID), l != nil && (l.ending || l.resolving):
+		return nil, locktable.Lost
+	case l != nil && l.preparing:
+		return nil, locktable.Waiting // a duplicate, or a poll by callWithCommands
+	case l == nil:
+		l = &lockHolder{Lock: quorum.Lock{Txn: p.replica.NewTxn()}, coordinator: node, released: make(chan struct{})}
+		if t.holders == nil {
+			t.holders = map[wire.TxnID]*lockHolder{}
+		}
+		t.holders[m.ID] = l
+		t.held.Add(1)
+	}
+	l.preparing = true
+	return l, state
+}
+
+// expireLeases drops the waiters whose leases have expired, and resolves such lock holders.
+func (p *Participant) expireLeases() {
+	t := p.locks
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.checkScheduled = !t.closed && t.table.Len() > 0; !t.checkScheduled {
+		return
+	}
+	time.AfterFunc(leaseCheckInterval, p.expireLeases)
+	for _, id := range t.table.Expired(time.Now()) {
+		l := t.holders[id]
+		if l == nil {
+			t.table.Release(id)
+		} else if l.isIdle() {
+			l.resolving = true
+			t.jobs.Go(func() { p.resolveInDoubt(id, l) })
+		}
+	}
+	for id, l := range t.holders {
+		if stalled := l.coordinator != "" && p.peers.MayBePaused(l.coordinator); stalled != l.stalled {
+			l.stalled = stalled
+			t.jobs.Go(func() { l.MarkStalled(stalled) })
+		}
+		if l.coordinator != "" && !l.probing && l.isIdle() && !p.peers.Up(l.coordinator) && p.peers.Presence(l.coordinator) == peer.Gone {
+			l.probing = true
+			t.jobs.Go(func() { p.expireIfOrphaned(id, l) })
+		}
+	}
+}
+
+// expireIfOrphaned ends a lease early if the coordinator's process has ended: no member has a
+// connection to it, and all have applied what it had sent. Its commit record can no longer appear.
+func (p *Participant) expireIfOrphaned(id wire.TxnID, l *lockHolder) {
+	orphaned := !p.isRunning(l.coordinator)
+	if orphaned {
+		p.runBarrier(0)
+	}
+	t := p.locks
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if l.probing = false; orphaned && l.isIdle() {
+		l.resolving = true
+		t.jobs.Go(func() { p.resolveInDoubt(id, l) })
+	}
+}
+
+func (p *Participant) reportDisk(l *lockHolder) diskReport {
+	r := diskReport{change: l.SizeChange().Plus(l.shippedChange)}
+	if admits, err := p.replica.FirstAdmitted(); err != nil {
+		r.admits, r.refusal = admits, err.Error()
+	}
+	return r
+}
