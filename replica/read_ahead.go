@@ -15,18 +15,6 @@ import (
 
 // This file reads rows into the cache ahead of their use.
 
-// Warm speeds up the reads of a batch of keys that follow at once: see [cache.Cache.Warm].
-func (r *Reader) Warm(keys iter.Seq[wire.Key]) {
-	r.cache.Warm(func(yield func(uint64) bool) {
-		var buf [128]byte
-		for k := range keys {
-			if !yield(r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key)).Hash) {
-				return
-			}
-		}
-	})
-}
-
 const (
 	// maxParallelReads is how many rows of one batch are read at the same time.
 	maxParallelReads = 16

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -51,7 +50,6 @@ type Replica interface {
 	SlotBytes(slot uint16) int64
 	GetShallow(key wire.Key) (*version.Cell, error)
 	PendingHints(key wire.Key) int
-	Warm(keys iter.Seq[wire.Key])
 }
 
 // Options configure an Evictor. All are required.
@@ -240,21 +238,9 @@ func (e *Evictor) evictBatch(ctx context.Context, s *maxdata.Settings, bytes int
 
 // dropChanged keeps the keys that this replica still holds as the sweep has seen them.
 func (e *Evictor) dropChanged(keys []victim) []victim {
-	e.warmKeys(keys)
 	return slices.DeleteFunc(keys, func(v victim) bool {
 		cell, err := e.opts.Replica.GetShallow(v.key)
 		return err == nil && cell.Digest() != v.digest
-	})
-}
-
-// warmKeys speeds up the lookups of keys that follow. Victims are cold in the CPU's cache too.
-func (e *Evictor) warmKeys(keys []victim) {
-	e.opts.Replica.Warm(func(yield func(wire.Key) bool) {
-		for i := range keys {
-			if !yield(keys[i].key) {
-				return
-			}
-		}
 	})
 }
 
@@ -279,7 +265,6 @@ func (e *Evictor) runOnEach(ctx context.Context, keys []victim, request func(*vi
 			err = refused
 		}
 	}
-	e.warmKeys(keys)
 	p.Run(ctx)
 	for i := range p.Calls {
 		if failed := p.Calls[i].Failed(); failed != nil {

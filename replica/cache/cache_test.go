@@ -226,7 +226,6 @@ func (s *fakeStore) at(n uint64) *version.Cell {
 // read reads a row as a replica does.
 func (s *fakeStore) read(i int) uint64 {
 	k := s.testKey(i)
-	s.Warm(slices.Values([]uint64{k.Hash, s.testKey(i + 1).Hash, k.Hash}))
 	cell, ok, ticket := s.Get(k)
 	if ok {
 		return numberOf(cell)

@@ -9,12 +9,13 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
+const cacheLineBytes = 64
+
 // shard is the part of a cache behind one mutex. Each of its entries is a record or an object.
 type shard struct {
-	mu     sync.Mutex // on one cache line with what a hit touches
-	hits   uint64
-	index  index
-	warmed uint32 // the sum of what Warm has read, so that the compiler keeps the reads
+	mu    sync.Mutex // on one cache line with what a hit touches
+	hits  uint64
+	index index
 
 	slabs       [maxRecordBytes/classBytes + 1]slab // by size class
 	objects     []object                            // without holes, like a slab

@@ -155,10 +155,9 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("rows to ask for: %d to %d", first, last)
 		}
 		request := ParseRead(body)
-		keys := slices.Collect(request.Keys())
 		if asks, stripped, err := DecodeRead(body); err == nil {
-			if len(keys) != len(asks) {
-				t.Fatalf("read: %d keys of %d queries", len(keys), len(asks))
+			if request.Len() != len(asks) {
+				t.Fatalf("read: %d keys of %d queries", request.Len(), len(asks))
 			}
 			again, _, err := DecodeRead(AppendRead(nil, asks, stripped))
 			if err != nil || len(again) != len(asks) {

@@ -3,7 +3,6 @@ package wire
 import (
 	"bytes"
 	"encoding/binary"
-	"iter"
 	"math"
 	"time"
 
@@ -191,31 +190,6 @@ func (q *ReadRequest) Next() (a Query, ok bool) {
 
 // Len returns how many queries are not yet read.
 func (q *ReadRequest) Len() int { return q.n }
-
-// Keys returns the keys of the queries that are not yet read, and leaves them unread. It stops at a
-// malformed query.
-func (q *ReadRequest) Keys() iter.Seq[Key] {
-	start := *q
-	return func(yield func(Key) bool) {
-		rest := start
-		for range start.n {
-			k := rest.key()
-			rest.Uint64() // the digest
-			if rest.leaves {
-				rest.Uint64()
-			}
-			if rest.collections {
-				rest.Byte()                   // flags
-				for range rest.Count(1) + 1 { // the names, and the observed dots
-					rest.Bytes()
-				}
-			}
-			if rest.Bad || !yield(k) {
-				return
-			}
-		}
-	}
-}
 
 // End returns ErrMalformed unless everything was read, and nothing more.
 func (q *ReadRequest) End() error { return q.end("cells to read") }
