@@ -66,36 +66,50 @@ func (g *group) countWrite(p *pending, u *Update, next *version.Cell) error {
 	return nil
 }
 
-// sizeMeter measures a transaction's writes.
+// sizeMeter measures a transaction's writes, key by key. Only a key that ends deleted or with fewer elements has had
+// bytes removed. Any other write adds at least one: overwrites can go on for ever, and leave garbage faster than a full
+// disk compacts it.
 type sizeMeter struct {
 	storage.SizeChange
-	gained map[uint64]int // elements, by the hash of a collection's row
+	keys map[uint64]meteredKey // by the hash of the row
 }
 
+type meteredKey struct {
+	bytes, elements int // before the transaction
+	change          storage.SizeChange
+}
+
+// maxTokenBytes bounds the value of a lock. A write of the same value only renews the lock, and counts as little as EXPIRE.
+const maxTokenBytes = 256
+
 func (m *sizeMeter) reset() {
-	if m.SizeChange = (storage.SizeChange{}); len(m.gained) > maxReusedRows {
-		m.gained = nil
+	if m.SizeChange = (storage.SizeChange{}); len(m.keys) > maxReusedRows {
+		m.keys = nil
 	}
-	clear(m.gained)
+	clear(m.keys)
 }
 
 // add counts a write that makes next of the cell was.
 func (m *sizeMeter) add(u *Update, was, next *version.Cell) {
-	m.Bytes += dataBytes(u.Key, next) - dataBytes(u.Key, was)
-	n := next.NumVisible() - was.NumVisible()
-	if n == 0 {
+	data := next.DataBytes()
+	if data > 0 && data <= maxTokenBytes && !next.IsCollection() && !was.GrowsWith(next) {
 		return
 	}
-	if m.gained == nil {
-		m.gained = map[uint64]int{}
+	k, known := m.keys[u.row.Hash]
+	if !known {
+		k.bytes, k.elements = dataBytes(u.Key, was), was.NumVisible()
 	}
-	before := m.gained[u.row.Hash]
-	if m.gained[u.row.Hash] = before + n; before+n < 0 {
-		m.Shortened++
+	m.Bytes, m.Shortened = m.Bytes-k.change.Bytes, m.Shortened-k.change.Shortened
+	k.change = storage.SizeChange{Bytes: dataBytes(u.Key, next) - k.bytes}
+	if next.NumVisible() < k.elements {
+		k.change.Shortened = 1
+	} else if data > 0 {
+		k.change.Bytes = max(k.change.Bytes, 1)
 	}
-	if before < 0 {
-		m.Shortened--
+	if m.keys == nil {
+		m.keys = map[uint64]meteredKey{}
 	}
+	m.keys[u.row.Hash], m.SizeChange = k, m.Plus(k.change)
 }
 
 // dataBytes returns the size of a key and its values.

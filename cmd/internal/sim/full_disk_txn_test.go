@@ -80,7 +80,8 @@ func TestScriptsOnFullDisks(t *testing.T) {
 	}{
 		{"producer", "SET new v; RPUSH wait new", never},
 		{"producer that trims", "RPUSH wait " + strings.Repeat("v", 5000) + "; LTRIM wait -9 -1", never},
-		{"producer with a capped log", "LPOP wait; RPUSH wait c; SET new v", never},
+		{"producer with a capped log", "LPOP wait; RPUSH wait c", never},
+		{"overwrite", "SET lock new PX 600000; HSET job data v", never},
 		{"rate limiter", "ZREMRANGEBYSCORE new 0 1; ZADD new 2 visit; EXPIRE new 3600", never},
 		{"worker that locks first", "SET result " + strings.Repeat("v", 200) + "; LPOP wait", drain},
 		{"worker of a stream", "XACK log g 1-1; SET result " + strings.Repeat("v", 200), drain},
