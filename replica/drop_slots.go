@@ -27,8 +27,10 @@ type Dropped struct{ Cells, Bytes int }
 func (r *Replica) DropSlots(ctx context.Context, held []merkle.Leaves, mayDrop func() bool) (n Dropped, err error) {
 	var isHeld rowkey.SlotSet
 	held = slices.DeleteFunc(slices.Clone(held), func(l merkle.Leaves) bool {
-		isHeld[l.Slot] = r.UnheldLeaves(l) == 0
-		return !isHeld[l.Slot]
+		if r.UnheldLeaves(l) == 0 {
+			isHeld.Add(l.Slot)
+		}
+		return !isHeld.Has(l.Slot)
 	})
 	if !slices.ContainsFunc(held, func(l merkle.Leaves) bool { return r.Slot(l.Slot).Cells > 0 }) {
 		return n, nil

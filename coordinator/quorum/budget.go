@@ -3,7 +3,6 @@ package quorum
 import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/knobs"
-	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -21,12 +20,3 @@ func footprint(cell *version.Cell) int {
 	}
 	return cell.Footprint()
 }
-
-// SlotSet is a set of hash slots.
-type SlotSet [ring.Slots / 64]uint64
-
-// Add adds a slot to the set.
-func (s *SlotSet) Add(slot uint16) { s[slot/64] |= 1 << (slot % 64) }
-
-// Has reports whether the set contains a slot.
-func (s *SlotSet) Has(slot uint16) bool { return s[slot/64]&(1<<(slot%64)) != 0 }

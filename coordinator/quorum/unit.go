@@ -7,6 +7,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/keyage"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // This file gives a unit of reads, such as an MGET of one slot, a snapshot without a lock. The unit runs
@@ -22,7 +23,7 @@ func (d *readDriver) widenUnits() {
 	if !d.hasUnits {
 		return
 	}
-	var slots SlotSet
+	var slots rowkey.SlotSet
 	for n := range d.items {
 		if d.items[n].inUnit {
 			slots.Add(d.items[n].key.Slot)

@@ -26,7 +26,7 @@ func TestExclude(t *testing.T) {
 	for i := range was {
 		was[i], _ = read(i) // two rows may share a tag
 	}
-	end := c.Exclude(&rowkey.SlotSet{1: true})
+	end := c.Exclude(&rowkey.SlotSet{1 << 1})
 	_, fill := read(1)
 	fill()
 	end()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // network is nodes that reach each other, unless one is lost.
@@ -283,7 +284,7 @@ func TestLateOwnerOfAnAddedSlot(t *testing.T) {
 			n := net.nodes[subscriber]
 			subscribe := func(slots uint64) {
 				n.set(func() {
-					n.wants = wire.Subscription{Changes: true, Filter: &wire.ChangeFilter{Slots: wire.SlotBits{slots}}}
+					n.wants = wire.Subscription{Changes: true, Filter: &wire.ChangeFilter{Slots: rowkey.SlotSet{slots}}}
 				})
 				n.Subscribe()
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
@@ -38,8 +39,8 @@ var noAck = wire.SubscriptionAck{Strict: true}
 // renewer is the state of the rounds in which subscriptions are sent.
 type renewer struct {
 	rounds uint64
-	turn   int                       // the first member that the next heartbeat renews
-	owned  map[string]*wire.SlotBits // by member; it may be outdated, and nil
+	turn   int                        // the first member that the next heartbeat renews
+	owned  map[string]*rowkey.SlotSet // by member; it may be outdated, and nil
 }
 
 // widened returns a subscription to all slots in place of one to more than maxSlots.
@@ -69,7 +70,7 @@ func (f *Feed) subscriptionAt(name string, wants wire.Subscription) wire.Subscri
 	}
 	filter, owned := *wants.Filter, f.renewer.owned[name]
 	if owned == nil || !wants.Changes {
-		owned = new(wire.SlotBits)
+		owned = new(rowkey.SlotSet)
 	}
 	for i := range filter.Slots {
 		filter.Slots[i] |= ^owned[i]
@@ -78,12 +79,12 @@ func (f *Feed) subscriptionAt(name string, wants wire.Subscription) wire.Subscri
 	return wants
 }
 
-func slotsByOwner(owners func(slot uint16) []string) map[string]*wire.SlotBits {
-	owned := map[string]*wire.SlotBits{}
+func slotsByOwner(owners func(slot uint16) []string) map[string]*rowkey.SlotSet {
+	owned := map[string]*rowkey.SlotSet{}
 	for slot := range uint16(ring.Slots) {
 		for _, name := range owners(slot) {
 			if owned[name] == nil {
-				owned[name] = new(wire.SlotBits)
+				owned[name] = new(rowkey.SlotSet)
 			}
 			owned[name].Add(slot)
 		}

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // ChangeFilter narrows a [Subscription]. A nil filter passes everything. A filter that is shared is never changed.
@@ -15,23 +15,11 @@ import (
 //	filter  n, n × (index 1, the complement of that word of Slots 8), prefixes of keys, prefixes of channels
 type ChangeFilter struct {
 	// A change passes if its slot is in Slots, or its key has a prefix in Keys.
-	Slots SlotBits
+	Slots rowkey.SlotSet
 	Keys  Prefixes
 	// An event passes if one of its two channels has a prefix in Channels.
 	Channels Prefixes
 }
-
-// SlotBits is a set of slots.
-type SlotBits [ring.Slots / 64]uint64
-
-// Has reports whether a slot is in the set.
-func (s *SlotBits) Has(slot uint16) bool { return s[slot/64]&(1<<(slot%64)) != 0 }
-
-// Add adds a slot.
-func (s *SlotBits) Add(slot uint16) { s[slot/64] |= 1 << (slot % 64) }
-
-// Remove removes a slot.
-func (s *SlotBits) Remove(slot uint16) { s[slot/64] &^= 1 << (slot % 64) }
 
 // Prefixes stands for all names that begin with one of them.
 type Prefixes []string

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // table is the tracking table: the keys that clients may have cached, and the prefixes of
@@ -19,7 +20,7 @@ type table struct {
 	items    int                 // the sum of their lengths
 	prefixes map[string][]int64
 	inSlot   map[uint16]int // how many keys
-	slots    wire.SlotBits  // that have keys
+	slots    rowkey.SlotSet // that have keys
 }
 
 // reader is a client that may have cached a key.
@@ -121,7 +122,7 @@ func (t *table) Keys() []string {
 func (t *table) Clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keys, t.items, t.inSlot, t.slots = nil, 0, nil, wire.SlotBits{}
+	t.keys, t.items, t.inSlot, t.slots = nil, 0, nil, rowkey.SlotSet{}
 }
 
 // AddPrefix subscribes a client to all keys with a prefix.

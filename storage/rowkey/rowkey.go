@@ -213,15 +213,6 @@ func AllSlotRows(first, last uint16) (ranges [][2][]byte) {
 	return ranges
 }
 
-// SlotSet is a set of slots.
-type SlotSet [numSlots]bool
-
-// HasRow reports whether a row holds a cell or a field in one of the slots.
-func (s *SlotSet) HasRow(row []byte) bool {
-	slot, ok := SlotOfRow(row)
-	return ok && s[slot%numSlots]
-}
-
 // DBRows returns the rows of the cells of a database in a slot: [from, to).
 func DBRows(slot uint16, db uint8) (from, to []byte) {
 	if db == 0 { // the last one
