@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync"
 	"time"
 
@@ -141,9 +142,11 @@ func (rb *Rebalancer) transferSlots(ctx context.Context, assigned []ring.Assignm
 	}
 	rb.prunePositions(assigned)
 	rb.progress.begin(assigned)
+	assigned = rb.availableFirst(assigned, math.MaxInt) // one owner is enough to pull from, and the last copy is the most urgent
 	if err := forEachRange(ctx, assigned, rb.pullRange); err != nil {
 		return err
 	}
+	assigned = rb.availableFirst(assigned, rb.opts.W)
 	if err := rb.compareRanges(ctx, rb.transfer, assigned); err != nil {
 		return err
 	}

@@ -64,6 +64,7 @@ func (rb *Rebalancer) confirmHandover(ctx context.Context, slots []ring.Assignme
 	if err := rb.awaitRingBarrier(ctx, rb.handover); err != nil {
 		return err
 	}
+	slots = rb.availableFirst(slots, rb.opts.W)
 	if err := rb.compareRanges(ctx, rb.handover, slots); err != nil {
 		return err
 	}

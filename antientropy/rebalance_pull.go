@@ -82,6 +82,21 @@ func enoughSources(p *ring.Preference, w int, owners []string) bool {
 	return true
 }
 
+// availableFirst returns the ranges whose live owners have every write that w owners acknowledged, so that an
+// owner that is down holds up only its own ranges. Once only those are left, it returns them, and their failure says why.
+func (rb *Rebalancer) availableFirst(assigned []ring.Assignment, w int) []ring.Assignment {
+	r := rb.members.View().Ring
+	isDown := func(owner string) bool { return owner != rb.opts.Self && !rb.peers.Up(owner) }
+	available := slices.DeleteFunc(slices.Clone(assigned), func(a ring.Assignment) bool {
+		p := r.Lookup(a.Range.Lo)
+		return !enoughSources(p, w, slices.DeleteFunc(slices.Clone(p.Owners), isDown))
+	})
+	if len(available) == 0 {
+		return assigned
+	}
+	return available
+}
+
 // forEachRange calls do for each assignment, at most pullers at a time.
 func forEachRange(ctx context.Context, assigned []ring.Assignment, do func(context.Context, ring.Assignment) error) error {
 	g, ctx := errgroup.WithContext(ctx)

@@ -108,3 +108,30 @@ func (c *Cluster) fetchPartial(t *testing.T) (keys map[string]bool, lacks []ring
 	}
 	return keys, lacks
 }
+
+// A member that is down holds up the refill of a wiped node only in the slots that both own.
+func TestRefillDuringAnOutage(t *testing.T) {
+	inCluster(t, []string{"n1", "n2", "n3", "n4", "n5"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
+		succeed(t, c.AwaitSettled())
+		var keys []string
+		for i := 0; len(keys) < 5; i++ {
+			key := fmt.Sprint(i)
+			if owners := ownersOf(t, ask, key); slices.Contains(owners, "n3") && slices.Contains(owners, "n4") && !slices.Contains(owners, "n5") {
+				_, err := ask("n1", "SET", key, "v")
+				succeed(t, err)
+				keys = append(keys, key)
+			}
+		}
+		c.mustFault(t, "stop n5", "stop n4", "wipe n4", "start n4")
+		time.Sleep(time.Minute)
+		c.mustFault(t, "stop n3")
+		time.Sleep(detection)
+		for _, key := range keys {
+			if got := FormatReply(ask("n1", "GET", key)); got != "v" {
+				t.Errorf("GET %s, whose quorum needs the wiped node: %s", key, got)
+			}
+		}
+		c.mustFault(t, "start n3", "start n5")
+		succeed(t, c.AwaitSettled())
+	})
+}
