@@ -60,7 +60,7 @@ const (
 	lockFile   = "LOCK" // Pebble's
 	tempSuffix = ".tmp"
 
-	maxMarkerBytes = 64 << 10
+	maxMarkerBytes = 4 << 20
 )
 
 // makeDir makes dir and syncs the directories that hold the new names.
@@ -135,3 +135,12 @@ func writeMarker(fsys vfs.FS, dir, name, content string) error {
 	}
 	return syncDir(fsys, dir)
 }
+
+// SaveFile leaves a small file in the data directory, for the next start's ConsumeFile.
+func (s *Store) SaveFile(name string, content []byte) error {
+	return writeMarker(s.fs, s.dir, name, string(content))
+}
+
+// ConsumeFile durably removes a file of SaveFile, which works on a full disk too. It returns the
+// first maxMarkerBytes, or nil if there was no such file.
+func (s *Store) ConsumeFile(name string) ([]byte, error) { return consumeMarker(s.fs, s.dir, name) }

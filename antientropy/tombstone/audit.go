@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
@@ -40,6 +41,7 @@ type Auditor struct {
 	views Views
 
 	mu     sync.Mutex // orders the changes of roster with the ends of audits, and guards contact.last
+	saved  []byte     // the checkpoint of the last clean stop, until the first roster
 	roster atomic.Pointer[roster]
 	synced atomic.Int64 // the drops that have touched their keys before this uptime are on disk
 }
@@ -49,6 +51,23 @@ func NewAuditor(self string, store *replica.Replica, peers Peers, views Views) *
 	a := &Auditor{self: self, store: store, peers: peers, views: views}
 	a.roster.Store(new(roster))
 	return a
+}
+
+// checkpointFile has the escapes from a clean stop until the next start.
+const checkpointFile = "ESCAPES"
+
+// Load takes what Save has left. It must precede all other calls.
+func (a *Auditor) Load(dir *storage.Store) (err error) {
+	a.saved, err = dir.ConsumeFile(checkpointFile)
+	return err
+}
+
+// Save keeps the escapes for the next start, which would otherwise charge a member that is down with all slots.
+// The node must have stopped talking to its peers.
+func (a *Auditor) Save(dir *storage.Store) {
+	if r := a.currentRoster(); r.hasOutsiders {
+		_ = dir.SaveFile(checkpointFile, a.store.Escapes.Checkpoint(r.view.History.Digest())) // to fail is safe, as to crash is
+	}
 }
 
 // Run audits until ctx ends.

@@ -92,6 +92,7 @@ func (a *Auditor) currentRoster() *roster {
 	default:
 		r.view = v
 	}
+	a.saved = nil
 	a.roster.Store(r)
 	return r
 }
@@ -107,6 +108,9 @@ func (a *Auditor) newRoster(v *gossip.View, earlier *ring.Ring) *roster {
 			r.members[m.Name] = &contact{actor: m.Actor, site: site, ownsAll: ownsAll, last: a.store.Uptime()}
 			actors, r.hasOutsiders = append(actors, m.Actor), r.hasOutsiders || !ownsAll
 		}
+	}
+	if a.store.Escapes.Restore(a.saved, v.History.Digest()) {
+		return r
 	}
 	var unknown []uint16
 	for slot := range uint16(ring.Slots) {

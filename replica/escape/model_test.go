@@ -66,6 +66,21 @@ func (w *model) restart(n *node) {
 	w.setMembers(n, true)
 }
 
+// stopAndStart is a clean restart, during which the node audits nobody, and the others go on.
+func (w *model) stopAndStart(n *node) {
+	saved := n.tracker.Checkpoint(1)
+	side := n.side
+	n.side, n.arrives = -1, nil
+	for range w.rand.IntN(2 * Audits) {
+		w.audit(func() { w.send(w.holder(), w.any()) })
+	}
+	w.restart(n)
+	n.side, n.tracker = side, new(Tracker)
+	if n.tracker.Restore(saved, 2) || n.tracker.Restore(saved[:len(saved)-1], 1) || !n.tracker.Restore(saved, 1) {
+		w.t.Fatal("exactly the whole checkpoint of the same history must be restored")
+	}
+}
+
 func (w *model) setMembers(n *node, moved bool) {
 	var actors []uint64
 	var unknown []uint16
@@ -183,6 +198,8 @@ func (w *model) step() {
 		for _, m := range w.nodes {
 			w.setMembers(m, false)
 		}
+	case dice < 37:
+		w.stopAndStart(n)
 	case dice < 75:
 		w.send(w.holder(), w.any())
 	case dice < 85:

@@ -9,24 +9,24 @@ import (
 const filterBits = 1 << 21
 
 // set holds whole slots, and single keys in a Bloom filter with one hash function.
-type set struct{ slots, keys bitmap }
+type set struct{ Slots, Keys bitmap }
 
 func (s *set) add(slots []uint16, keys []pin.Key) {
 	for _, slot := range slots {
-		s.slots.add(uint64(slot), storage.Slots)
+		s.Slots.add(uint64(slot), storage.Slots)
 	}
 	for _, k := range keys {
-		s.keys.add(uint64(k), filterBits)
+		s.Keys.add(uint64(k), filterBits)
 	}
 }
 
 func (s *set) has(slot uint16, k pin.Key) bool {
-	return s.slots.has(uint64(slot)) || s.keys.has(uint64(k))
+	return s.Slots.has(uint64(slot)) || s.Keys.has(uint64(k))
 }
 
 func (s *set) merge(other set) {
-	s.slots.merge(other.slots)
-	s.keys.merge(other.keys)
+	s.Slots.merge(other.Slots)
+	s.Keys.merge(other.Keys)
 }
 
 // bitmap holds numbers modulo its size. It is nil while it is empty.

@@ -146,6 +146,9 @@ func (n *Node) stop(s *stack, why error) error {
 	open.Close()
 	n.hostLock.Release()
 	n.saveLateWrites(why)
+	if why == nil && stopped == nil {
+		n.workers.Auditor.Save(n.store)
+	}
 	return errors.Join(stopped, n.store.Close())
 }
 

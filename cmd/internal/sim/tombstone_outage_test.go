@@ -18,6 +18,7 @@ var outageScripts = map[string][]string{
 	"hint of a stray": {"cut A B C|X Y", "60s", "Y: SET k v", "crash X", "heal"},
 	"commit record":   {"X: MSET k v {k}2 v", "crash X"},
 	"restarts":        {"X: MSET k v {k}2 v", "crash X", "10s", "stop A", "stop B", "stop C", "start A", "start B", "start C"},
+	"crashes":         {"stop A", "stop B", "stop C", "start A", "start B", "start C", "10s", "X: MSET k v {k}2 v", "crash X", "10s", "crash A", "crash B", "crash C", "start A", "start B", "start C"},
 }
 
 // A member that is down holds up the tombstones of the keys that it may have (invariant: no resurrection),
@@ -45,6 +46,11 @@ func TestCollectionDuringAnOutage(t *testing.T) {
 				for i := 0; len(others) < 5; i++ {
 					if key := fmt.Sprint("other", i); !slices.Contains(ownersOf(t, ask, key)[:3], names["X"]) {
 						others = append(others, key)
+					}
+				}
+				if name != "crashes" { // which lose track of the slots that have cells
+					for _, key := range others {
+						run("Y: SET " + key + " old")
 					}
 				}
 				run(outageScripts[name]...)
