@@ -24,6 +24,11 @@ const (
 	maxGCPercent      = 200
 	gcPercentStep     = 5 // so that the percentage rarely changes
 
+	// Each collection also has a fixed cost. So garbage may always take half of the room below the heap's
+	// limit, up to ampleGarbage, beyond which writes get no faster.
+	ampleGarbage = 96 << 20
+	minLive      = 4 << 20 // the runtime takes a smaller heap for this size
+
 	// Near the heap's limit, garbage is collected earlier. If liveShare times the live heap is more,
 	// that is the limit instead, as with very many clients: collecting all the time would free
 	// nothing. But garbage never takes the heap beyond the memory that there is. GOMEMLIMIT overrides it.
@@ -60,10 +65,12 @@ func readHeapSize() heapSize {
 }
 
 // gcPercent returns the value for GOGC.
-func (h heapSize) gcPercent() int {
-	garbage := max(garbagePerScanned*(h.scanned-baseScanned), minGarbage)
-	percent := 100 * garbage / max(h.live, 1)
-	return int(min(max(percent-percent%gcPercentStep, minGCPercent), maxGCPercent))
+func (h heapSize) gcPercent(limit int64) int {
+	live := max(h.live, minLive)
+	needed := max(garbagePerScanned*(h.scanned-baseScanned), minGarbage)
+	ample := min((limit-live-h.overhead)/2, ampleGarbage)
+	percent := max(min(100*needed/live, maxGCPercent), 100*ample/live, minGCPercent)
+	return int(percent - percent%gcPercentStep)
 }
 
 // memoryLimit returns the value for GOMEMLIMIT.
@@ -79,7 +86,7 @@ func limitHeap(ctx context.Context, limit, ceiling int64) {
 	tick := time.NewTicker(heapCheckEvery)
 	defer tick.Stop()
 	for heap := readHeapSize(); ; {
-		setPercent(heap.gcPercent())
+		setPercent(heap.gcPercent(limit))
 		setLimit(heap.memoryLimit(limit, ceiling))
 		select {
 		case <-tick.C:

@@ -16,8 +16,19 @@ func TestGarbageFollowsTheScannedHeap(t *testing.T) {
 		{"many small keys", heapSize{live: 4096 * mib, scanned: 16 * mib}, minGCPercent},
 		{"decoded collections", heapSize{live: 400 * mib, scanned: 158 * mib}, 150},
 	} {
-		if got := test.heap.gcPercent(); got != test.want {
+		if got := test.heap.gcPercent(0); got != test.want {
 			t.Errorf("%s: GOGC=%d, want %d", test.name, got, test.want)
+		}
+	}
+}
+
+func TestGarbageTakesSpareRoom(t *testing.T) {
+	t.Parallel()
+	const mib = 1 << 20
+	heap := heapSize{live: 32 * mib, scanned: 4 * mib, overhead: 16 * mib}
+	for limit, want := range map[int64]int{38: 50, 128: 125, 800: 300} {
+		if got := heap.gcPercent(limit * mib); got != want {
+			t.Errorf("with a limit of %d MiB: GOGC=%d, want %d", limit, got, want)
 		}
 	}
 }
