@@ -23,10 +23,20 @@ const (
 	memTables     = 4
 	maxMemTable   = 16 << 20
 	cachePerTable = 8
+	// Memtables below goodMemTable write the same bytes several times as often. They grow to that size
+	// as far as it takes only 1/spareShare of the memory that MemoryFor leaves.
+	goodMemTable = 8 << 20
+	spareShare   = 8
 )
 
-// MemTableBytes returns the size of a memtable for a given cache size.
-func MemTableBytes(cache int64) int64 { return min(maxMemTable, cache/cachePerTable) }
+// plannedMemTable returns the size of a memtable that MemoryFor counts.
+func plannedMemTable(cache int64) int64 { return min(maxMemTable, cache/cachePerTable) }
+
+// MemTableBytes returns the size of a memtable. By default, RequestMemory is what the caches leave of the node's memory.
+func (c *Config) MemTableBytes() int64 {
+	spare := c.RequestMemory - MinRequestMemory
+	return max(plannedMemTable(c.CacheBytes), min(goodMemTable, spare/spareShare/memTables))
+}
 
 // ExpiryIndexBytes returns the limit of the index of expiries for a given cache size. It is a part of MemoryFor.
 func ExpiryIndexBytes(cache int64) int64 { return cache / expiryShare }
@@ -36,14 +46,14 @@ const MinRequestMemory = 64 << 20
 
 // MemoryFor returns how much memory a node with caches of this size, and MinRequestMemory, may take.
 func MemoryFor(cache int64) int64 {
-	return cache + cache/garbageShare + memTables*MemTableBytes(cache) + fixedMemory
+	return cache + cache/garbageShare + memTables*plannedMemTable(cache) + fixedMemory
 }
 
 // HeapFor returns how much of MemoryFor the Go heap may take.
 func HeapFor(cache int64) int64 {
 	heap := MemoryFor(cache) - fixedMemory + fixedHeap
 	if !storeOnHeap {
-		heap -= cache/2 + memTables*MemTableBytes(cache) // the block cache, and the memtables
+		heap -= cache/2 + memTables*plannedMemTable(cache) // the block cache, and the memtables
 	}
 	return heap
 }

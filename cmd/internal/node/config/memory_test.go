@@ -28,3 +28,12 @@ func TestScriptMemoryFollowsTheCache(t *testing.T) {
 		}
 	}
 }
+
+func TestMemTablesGrowOnlyIntoSpareMemory(t *testing.T) {
+	for _, mib := range []struct{ cache, requests, want int64 }{{8, 0, 1}, {8, 64, 1}, {8, 192, 4}, {8, 4096, 8}, {96, 64, 12}, {1024, 4096, 16}} {
+		c := Config{CacheBytes: mib.cache << 20, RequestMemory: mib.requests << 20}
+		if got := c.MemTableBytes(); got != mib.want<<20 {
+			t.Errorf("%+v: %d bytes", mib, got)
+		}
+	}
+}
