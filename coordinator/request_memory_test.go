@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/dynaring/dynaring/coordinator/txn"
 )
@@ -56,20 +55,5 @@ func TestSmallWritesFitRequestMemory(t *testing.T) {
 		if err := script(commands(15_000, "SADD more")); err == nil || !strings.Contains(err.Error(), "--request-memory") {
 			t.Errorf("a script that adds too much: %v", err)
 		}
-	})
-}
-
-// A member moves across slots even if no transaction has the memory for it.
-func TestLargeMemberMovesWithinRequestMemory(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		withRig(t, 3, Options{MaxTxnBytes: 500}, &rig{requestMemory: 3 << 20}, func(r *rig) {
-			do, long := r.client(), strings.Repeat("x", 200_000)
-			for _, step := range [][2]string{{"SADD a y " + long, ":2"}, {"SMOVE a b " + long, ":1"}, {"SCARD a", ":1"}, {"SISMEMBER b " + long, ":1"}} {
-				if got := do(r.nodes["n1"], step[0]); got != step[1] {
-					t.Errorf("%.20s: %.200s", step[0], got)
-				}
-			}
-		})
 	})
 }

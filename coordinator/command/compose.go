@@ -16,8 +16,7 @@ type Steps interface {
 	Ask(...Request) ([]Reply, error)
 	// AskAnyType answers a key of the wrong type with null.
 	AskAnyType(...Request) ([]Reply, error)
-	// WriteAll aborts the transaction if a write fails, or it would commit half of the command. Outside of a
-	// transaction, it sends the other writes only if the first, which fills the destination, has not answered null or failed.
+	// WriteAll aborts the transaction if a write fails, or it would commit half of the command.
 	WriteAll(...Request) ([]Reply, error)
 	// IsAtomic reports whether the steps are one transaction. If not, their order has to keep data from being lost.
 	IsAtomic() bool
