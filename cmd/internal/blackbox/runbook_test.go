@@ -18,7 +18,7 @@ const (
 	infoPage     = "docs/reference/info.md"
 )
 
-var errorCode = regexp.MustCompile(`(?:[fF]ault|Sprintf)\("([A-Z]{4,}|OOM) |return "([A-Z]{4,}) "|text := "([A-Z]{4,}) "`)
+var errorCode = regexp.MustCompile(`(?:[fF]ault|Sprintf)\("([A-Z]{4,}|OOM) |return (?:\w+, )?"([A-Z]{4,}) "|text := "([A-Z]{4,}) "`)
 
 // operatorTexts lists the kinds of text that a node can show to an operator: where the source
 // defines them, and the page that must explain each.
