@@ -47,7 +47,7 @@ func TestDamagedDisk(t *testing.T) {
 			t.Parallel()
 			var args []string
 			if k.running {
-				args = []string{"--cache", "8MiB"} // small memtables, so that damageNewTables soon has some
+				args = []string{"--cache", "8MiB", "--request-memory", "64MiB"} // small memtables, so that damageNewTables soon has some
 			}
 			c := startCluster(t, 3, args...)
 			n3 := c.n(3)

@@ -42,7 +42,7 @@ func TestSpaceComesBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := startCluster(t, 1, "--cache", "8MiB", "--timeout", "10s").n(1) // small memtables, so that little data is enough
+			s := startCluster(t, 1, "--cache", "8MiB", "--request-memory", "64MiB", "--timeout", "10s").n(1) // small memtables, so that little data is enough
 			value := make([]byte, size)
 			for i := range values {
 				rand.Read(value)
