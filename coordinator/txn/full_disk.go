@@ -11,10 +11,10 @@ import (
 //  1. The transaction runs to its end as always, because that needs no disk. Its workspace and its leaders measure its writes.
 //  2. [storage.PurposeOf] turns the sum into a purpose, which says how much of a full disk's last space it may take.
 //  3. If a leader has no room for that purpose, the transaction runs again at the slot's next owner (reroute.go).
-//  4. W nodes have to have room for its commit record, or the record is withdrawn (commit_record.go).
+//  4. If its quorum needs full disks, W nodes have to have room for a commit record, or that is withdrawn (commit_record.go).
 //
 // So the coordinator's own disk does not matter while other nodes have room. If no owner passes step 3, or step 4 fails, the
-// client gets NOQUORUM with a disk's error, and nothing has taken effect.
+// client gets NOQUORUM with a disk's error, and nothing has taken effect. It gets UNCERTAIN if the record cannot be withdrawn.
 
 // diskReport is what a leader says with each prepare.
 type diskReport struct {
