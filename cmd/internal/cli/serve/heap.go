@@ -25,7 +25,7 @@ const (
 	gcPercentStep     = 5 // so that the percentage rarely changes
 
 	// Each collection also has a fixed cost. So garbage may always take half of the room below the heap's
-	// limit, up to ampleGarbage, beyond which writes get no faster.
+	// limit, up to ampleGarbage.
 	ampleGarbage = 96 << 20
 	minLive      = 4 << 20 // the runtime takes a smaller heap for this size
 
