@@ -10,6 +10,8 @@ import time
 import redis
 from redis.cluster import ClusterNode, RedisCluster
 
+RedisCluster.__deepcopy__ = lambda client, _: client  # load.py says why
+
 
 def again(call):
     """Repeats what fails: it may all be done twice."""

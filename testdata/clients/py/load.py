@@ -10,6 +10,10 @@ import time
 import redis
 from redis.cluster import ClusterNode, RedisCluster
 
+# When the first node of its slot table dies, redis-py 4.3 deep-copies its own options, which
+# lead to the client and its lock. That fails with any server, so the copy has to end here.
+RedisCluster.__deepcopy__ = lambda client, _: client
+
 
 def connect(mode, ports):
     if mode == "cluster":
