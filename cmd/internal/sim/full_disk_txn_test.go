@@ -166,3 +166,30 @@ func TestLargeWritesLeaveTheReserve(t *testing.T) {
 		s.want("eu3", "LLEN new", "(integer) 6")
 	})
 }
+
+// The MSETs and DELs of a pipeline travel together. Still an MSET must not pass with a DEL, nor a DEL fail with an MSET.
+func TestPipelinedUnitsOnFullDisks(t *testing.T) {
+	const slots = 24
+	for _, fill := range []string{"SET {#}old v", "SADD {#}old v"} {
+		inSite(t, 3, withMinFreeDisk, func(s *siteRun) {
+			s.each("eu1", slots, fill)
+			s.writeTables()
+			for _, node := range s.Names() {
+				s.Node(node).Disk.SetFree(justFull)
+			}
+			time.Sleep(3 * time.Second)
+			var commands [][]string
+			for n := range slots {
+				commands = append(commands, strings.Fields(fmt.Sprintf("DEL {%d}old {%[1]d}none", n)), strings.Fields(fmt.Sprintf("MSET {new%d}a 1 {new%[1]d}b 2", n)))
+			}
+			replies, err := s.client("eu1").Pipeline(commands...)
+			succeed(s.t, err)
+			for i, command := range commands {
+				if refused := strings.Contains(fmt.Sprint(replies[i]), "disk full"); refused != (command[0] == "MSET") {
+					s.t.Errorf("%v answers %v", command, replies[i])
+				}
+				s.want("eu1", "EXISTS "+command[1], "(integer) 0")
+			}
+		})
+	}
+}
