@@ -74,6 +74,7 @@ func (r *Replica) dropInPause(ctx context.Context, held []merkle.Leaves, mayDrop
 }
 
 // deleteSlots deletes the rows of sorted slots and empties their leaves, in one batch. The lanes are paused.
+// The single batch makes a crash leave each slot either whole or gone.
 func (r *Replica) deleteSlots(slots []uint16, n *Dropped) error {
 	b, sum := r.store.NewBatch(), *n
 	b.MarkOnlyDrops()

@@ -32,6 +32,8 @@ import (
 //
 // All affected lanes pause at once, for all waiting tables together. Pausing for one table at a
 // time would gain nothing, because the store delays all commits while it ingests.
+//
+// Ingesting first and rewriting the overwritten rows afterwards would lose acknowledged writes in a crash.
 
 const (
 	// maxBuilds is how often a table is built before its rows are merged after all.

@@ -5,6 +5,11 @@ import "slices"
 // balancer computes one change of the layout under PlacementEqual, if there are more members
 // than a ring partition has owners. It moves ring partitions greedily (moveGreedily), and
 // finishes with augmenting paths (moveAlongPaths).
+//
+// A solution always exists, because a flow with integer bounds has an integer solution. Token allocators, as in the
+// Dynamo paper or Cassandra, balance joins but not leaves. Riak's claim algorithms can move nearly everything. Garage
+// also uses maximum flow, but solves the whole table for each change, which is too slow when every node replays
+// every change.
 type balancer struct {
 	*layout
 	surplus []int   // member → ring partitions that it owns beyond its target

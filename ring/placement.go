@@ -5,14 +5,15 @@ import "slices"
 // layout says which members should own each of Q equal ring partitions. Under placement `equal`
 // a change moves as little as possible, so each layout is a pure function of the one before.
 // The other placements use a tokenRing. All arithmetic is on integers, so that every machine
-// gets the same result (invariant: deterministic ring). docs/design/ring.md says how and why.
+// gets the same result (invariant: deterministic ring). balance.go says how and why.
 type layout struct {
 	n       int
 	table   []int16      // n positions for each ring partition: its preference list, the first owner first
 	members []memberLoad // by the members' numbers
 
 	// clockwise is not nil in a cluster that was founded with LayoutClockwise, as long as it
-	// has only grown.
+	// has only grown. The switch to balancing is safe: every node makes it at the same event, and
+	// balancing starts from the table as it stands.
 	clockwise *clockwise
 	tokenRing *tokenRing // not nil under placements `tokens` and `fixed`
 	// seed returns the number that decides where a member's tokens are.

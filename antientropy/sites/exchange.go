@@ -49,6 +49,7 @@ type exchangePeers struct{ s *Sites }
 
 // Up reports whether a comparison with a node should begin. It waits for hinted handoff, which costs
 // what was missed, and not what is stored.
+// It does not wait for hints that the site refuses: a site whose disks are full gets its deletes by the comparison.
 func (p exchangePeers) Up(node string) bool {
 	r := p.s.ring()
 	site := r.SiteOf(node)

@@ -26,6 +26,8 @@
 //	            an outline has none
 //	Summary     a cell without values or fields   [Summary.Merge] takes a Summary
 //
+// A head or a summary is never replicated, because a merge would take the fields that it leaves out for removed.
+//
 // A function that takes one of these types takes only that form. Any function, exported or not, that takes a *Cell
 // or its [Collection] takes any form unless its comment says otherwise, and sees the fields and bytes that are loaded. A
 // [View] is of a whole cell or a head. [Cell.Apply] merges into any form.

@@ -312,6 +312,9 @@ func ackProjection(c *command.Call) version.Projection {
 }
 
 // xAck answers how many entries were acknowledged.
+//
+// It removes only the deliveries that this replica has seen. Cancelling unknown deliveries would need a tombstone
+// for each acknowledged entry.
 func xAck(tx *command.Tx, c *command.Call) command.Reply {
 	s := streamOf(tx)
 	if tx.Err() != nil || s.group(c.Args[2]) == nil {

@@ -3,6 +3,8 @@
 //
 // The file is in force on this node while the cluster's users have never been changed, and seeds
 // them. After that ACL LOAD applies it, and so does a start, by the rule in rule.go.
+// The rule runs inside the Paxos change. So the table and the history of files change at once, and of
+// several nodes with the same new file only one applies it.
 //
 //	source.go   reads a file
 //	history.go  what the cluster remembers of files, and what a node remembers of its own
