@@ -27,9 +27,9 @@ type display interface {
 
 // phase is one step of a command, such as copying or verifying.
 type phase struct {
-	title, status string
-	unit          Unit
-	rate          movingRate
+	title, status, step string
+	unit                Unit
+	rate                movingRate
 }
 
 // Start shows progress on w, which is standard error, until [Meter.Stop] is called.
@@ -69,6 +69,14 @@ func (m *Meter) SetStatus(text string) {
 	m.phase.status = Escape(text)
 }
 
+// SetStep describes a long step that the count does not show, such as one large key. Until it is "" again, it replaces
+// the rate and the time left, which would mislead.
+func (m *Meter) SetStep(text string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.phase.step = Escape(text)
+}
+
 // Printf prints one line that stays, above the bar.
 func (m *Meter) Printf(format string, args ...any) {
 	fmt.Fprintln(m.display, Escape(fmt.Sprintf(format, args...)))
@@ -85,7 +93,7 @@ func (m *Meter) read() reading {
 	defer m.mu.Unlock()
 	p, done := &m.phase, m.done.Load()
 	return reading{
-		title: p.title, status: p.status, unit: p.unit,
+		title: p.title, status: p.status, step: p.step, unit: p.unit,
 		done: done, total: m.total.Load(), rate: p.rate.update(time.Now(), done),
 	}
 }

@@ -26,10 +26,12 @@ func TestPlainLines(t *testing.T) {
 		m.Printf("skipped %s", "\x1b[2J\n")
 		m.Set(25_000) // the total was an estimate
 		nextLine()
+		m.SetStep("40% written")
+		nextLine()
 		m.Begin("verifying", Bytes)
 		m.SetTotal(1 << 30)
 		nextLine()
-		if took := m.Stop(); took != 4*lineInterval {
+		if took := m.Stop(); took != 5*lineInterval {
 			t.Errorf("took %v", took)
 		}
 		nextLine()
@@ -39,6 +41,7 @@ func TestPlainLines(t *testing.T) {
 copying: 50%, 10,000 keys, 1,000 keys/s, 10s left, lag 3ms
 skipped \x1b[2J\n
 copying: 99%, 25,000 keys, 2,000 keys/s, lag 3ms
+copying: 99%, 25,000 keys, 40% written
 verifying: 0%, 0 B, 0 B/s
 `
 		if out.String() != want {

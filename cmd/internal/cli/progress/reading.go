@@ -23,10 +23,10 @@ func (u Unit) format(n int64) string {
 
 // reading is the state of a meter at one time.
 type reading struct {
-	title, status string
-	unit          Unit
-	done, total   int64
-	rate          float64 // per second
+	title, status, step string
+	unit                Unit
+	done, total         int64
+	rate                float64 // per second
 }
 
 // percent stays below 100, because the total may be an estimate: only the summary says that all
@@ -43,6 +43,9 @@ func (r reading) figures() string {
 	var parts []string
 	if r.total > 0 {
 		parts = append(parts, fmt.Sprintf("%d%%", r.percent()))
+	}
+	if r.step != "" {
+		return strings.Join(append(parts, r.unit.format(r.done), r.step), ", ")
 	}
 	parts = append(parts, r.unit.format(r.done), r.unit.format(int64(r.rate))+"/s")
 	if r.total > r.done && r.rate >= 1 {

@@ -151,7 +151,7 @@ func (j *job) showLargeKey(key []byte, state string) {
 	if state != "" {
 		state += ": " + progress.Quote(key)
 	}
-	j.meter.SetStatus(state)
+	j.meter.SetStep(state)
 }
 
 func (j *job) nameFailure(f loader.Failure) {
