@@ -73,7 +73,7 @@ func (f *Folder) Newest(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if len(backups) == 0 {
-		return "", fmt.Errorf("%s holds no backup with a name like dynaring-CLUSTER-TIME.rdb: name a file", f)
+		return "", fmt.Errorf("%s holds no backup with a name like dynaring-CLUSTER-TIME.rdb: name a file, as you must for a partial backup", f)
 	}
 	newest := backups[len(backups)-1]
 	var ofSite Backup // the newest that names a site

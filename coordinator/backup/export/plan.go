@@ -151,7 +151,7 @@ func (p *plan) promise() rdbfile.Promise {
 		promise.Lacks = append(promise.Lacks, r.String())
 	}
 	if promise.IsPartial() {
-		promise.Reason = fmt.Sprintf("keys may be missing or outdated in %s. For the other slots, %s", route.DescribeSlots(p.lacking), promise.Reason)
+		promise.Reason = fmt.Sprintf("keys may be missing or outdated in %s. For any other slots, %s", route.DescribeSlots(p.lacking), promise.Reason)
 	}
 	if read.Ring.HasOtherSites() {
 		promise.Site = read.Ring.Site()

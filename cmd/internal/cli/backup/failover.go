@@ -44,6 +44,7 @@ func (s *saver) saveWithFailover(ctx context.Context, first connect.Target) erro
 			return err
 		}
 		err = failed.explain(node)
+		repeats := refusal != nil && refusal.Error() == err.Error()
 		if _, answered := errors.AsType[connect.ReplyError](failed.error); answered {
 			queue, refusal = append(queue, node), err
 		}
@@ -55,7 +56,9 @@ func (s *saver) saveWithFailover(ctx context.Context, first connect.Target) erro
 		case attempt == maxAttempts, len(queue) == 0:
 			return cmp.Or(refusal, err)
 		}
-		s.meter.Printf("%v. Starting over at %s.", err, queue[0])
+		if !repeats {
+			s.meter.Printf("%v. Starting over at %s.", err, queue[0])
+		}
 		if wakeup.Sleep(ctx, retryDelay) != nil {
 			return ctx.Err()
 		}
