@@ -55,7 +55,7 @@ func (w work) isGrowingTxn() bool {
 
 // admitTxn judges such a commit once it has run. It returns the reason to roll it back, or nil.
 func (g *group) admitTxn(w *work) error {
-	purpose, size := storage.PurposeOf(true, g.sizes.SizeChange), 0
+	purpose, size := storage.PurposeOf(storage.Calls{MayGrow: true}, g.sizes.SizeChange), 0
 	if g.diskFull == nil { // full replicas keep their last room for when no owner has any
 		purpose = min(purpose, storage.Drain)
 	}

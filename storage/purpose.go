@@ -7,6 +7,9 @@ type Purpose uint8
 const (
 	// Growth adds data. A full disk refuses it.
 	Growth Purpose = iota
+	// Upkeep adds a little to keep a queue going, as a script does that pauses it or retries a job. A rate limiter's script
+	// looks the same, so Upkeep has none of the workers' space.
+	Upkeep
 	// Drain adds data on the way to removing more, as the worker of a queue does, or a replica that has to catch up first.
 	Drain
 	// Shrink adds values, but no more than it removes. It is the way out once Drain's space is used up.
@@ -21,7 +24,7 @@ const (
 
 // SizeChange is what a transaction has done to the size of the data, as measured while it ran.
 type SizeChange struct {
-	Bytes     int // of keys and values: those added, less those removed
+	Bytes     int // of keys and values: those added, less those removed; an overwrite counts as at least 1
 	Shortened int // collections that end with fewer elements than they had
 }
 
@@ -30,19 +33,29 @@ func (c SizeChange) Plus(d SizeChange) SizeChange {
 	return SizeChange{c.Bytes + d.Bytes, c.Shortened + d.Shortened}
 }
 
+// Calls is what a transaction's commands could have done.
+type Calls struct {
+	MayGrow       bool // one of them can add data
+	ScriptRemoves bool // a script has called one that removes data, even if it has found none
+}
+
+// maxUpkeepBytes keeps most producers from passing as Upkeep.
+const maxUpkeepBytes = 4 << 10
+
 // PurposeOf is the rule by which a full disk judges a transaction or script that has run, and is not stored yet.
-// mayGrow says that one of its commands can add data.
 //
 // Bytes alone cannot tell a worker from a producer, because a worker marks or locks its job before it can delete it. But
 // only the worker leaves its queue shorter.
-func PurposeOf(mayGrow bool, c SizeChange) Purpose {
+func PurposeOf(calls Calls, c SizeChange) Purpose {
 	switch {
-	case !mayGrow:
+	case !calls.MayGrow:
 		return Delete
 	case c.Bytes <= 0:
 		return Shrink
 	case c.Shortened > 0:
 		return Drain
+	case calls.ScriptRemoves && c.Bytes <= maxUpkeepBytes:
+		return Upkeep
 	}
 	return Growth
 }
@@ -52,6 +65,8 @@ func PurposeOf(mayGrow bool, c SizeChange) Purpose {
 func (w *space) floor(p Purpose) uint64 {
 	eighth := w.reserveBytes() / reserveParts
 	switch p {
+	case Upkeep:
+		return w.minFree + w.working.Load()/2
 	case Drain:
 		return w.minFree + w.working.Load()/2 - 2*eighth
 	case Shrink:

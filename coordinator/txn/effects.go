@@ -6,6 +6,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // Effects is what a commit has to know of the calls that have made its writes.
@@ -28,6 +29,8 @@ const (
 	_ // 0.12.0 uses this bit
 	// linked: some writes must take effect together. Otherwise each may by itself, and the commit needs no record.
 	linked
+	// removes: some call removes elements or a key, or would if it found them.
+	removes
 	// blocks: some call is a blocking pop, which is no write before it has found something. Only a mergeKey has it.
 	blocks
 )
@@ -67,6 +70,9 @@ func (t *Txn) noteCalls(calls []*command.Call) {
 		}
 		if c.Pops && t.opts.TwoSites {
 			e.flags |= pops
+		}
+		if c.Pops || c.Touch == command.TouchDeletes || c.Kind != version.String && !c.Grows() {
+			e.flags |= removes
 		}
 		if c.Grows() {
 			e.flags |= grows

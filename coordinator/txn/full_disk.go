@@ -29,8 +29,9 @@ func (t *twoPhase) admit() (_ storage.Purpose, err error) {
 	for _, l := range t.leaders {
 		change = change.Plus(l.disk.change)
 	}
-	purpose := storage.PurposeOf(t.effects.has(grows), change)
-	if t.opts.Merged > 0 && purpose != storage.Delete {
+	calls := storage.Calls{MayGrow: t.effects.has(grows), ScriptRemoves: t.opts.Workspace && t.effects.has(removes)}
+	purpose := storage.PurposeOf(calls, change)
+	if t.opts.isOptional() && purpose != storage.Delete {
 		purpose = storage.Growth // a producer must not pass with a worker; after a refusal, each runs by itself
 	}
 	for _, l := range t.leaders {

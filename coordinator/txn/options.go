@@ -121,10 +121,13 @@ type Options struct {
 	Guest *Guest
 }
 
+// isOptional reports whether the transaction joins work that can also run apart.
+func (o *Options) isOptional() bool { return o.Merged > 0 || o.Wait == Briefly }
+
 // patience returns how long a transaction waits for its locks. One of several merged ones may be the only one that
 // has to wait.
 func (o *Options) patience() time.Duration {
-	if o.Merged > 0 || o.Wait == Briefly {
+	if o.isOptional() {
 		return MergePatience
 	}
 	return maxLockWait

@@ -72,17 +72,18 @@ func (s *siteRun) writeTables() {
 // Scripts and MULTI are judged by what they have done, in whatever order they add and remove. So a rate limiter takes none of the
 // workers' space, and what frees space runs even when workers have used theirs up.
 func TestScriptsOnFullDisks(t *testing.T) {
-	const full, drain, shrink, never = 0, 1, 2, -1
-	free := []uint64{full: justFull, drain: stallMinFree * 7 / 8, shrink: stallMinFree * 11 / 16}
+	const upkeep, drain, shrink, never = 0, 1, 2, -1
+	free := []uint64{upkeep: justFull, drain: stallMinFree * 7 / 8, shrink: stallMinFree * 11 / 16}
 	scripts := []struct {
 		name, calls string
-		until       int // the last stage at which it runs
+		until       int // the last stage at which it runs; upkeep is only for scripts
 	}{
 		{"producer", "SET new v; RPUSH wait new", never},
 		{"producer that trims", "RPUSH wait " + strings.Repeat("v", 5000) + "; LTRIM wait -9 -1", never},
-		{"producer with a capped log", "LPOP wait; RPUSH wait c", never},
+		{"producer with a capped log", "LPOP wait; RPUSH wait c", upkeep},
 		{"overwrite", "SET lock new PX 600000; HSET job data v", never},
-		{"rate limiter", "ZREMRANGEBYSCORE new 0 1; ZADD new 2 visit; EXPIRE new 3600", never},
+		{"rate limiter", "ZREMRANGEBYSCORE new 0 1; ZADD new 2 visit; EXPIRE new 3600", upkeep},
+		{"pause", "HSET meta paused 1; DEL marker", upkeep},
 		{"worker that locks first", "SET result " + strings.Repeat("v", 200) + "; LPOP wait", drain},
 		{"worker of a stream", "XACK log g 1-1; SET result " + strings.Repeat("v", 200), drain},
 		{"worker", "LPOP wait; SET result " + strings.Repeat("v", 200), drain},
@@ -129,7 +130,7 @@ func TestScriptsOnFullDisks(t *testing.T) {
 					eval(1000+i, "SET wait v")
 				}
 				for i, script := range scripts {
-					queue, runs := stage*len(scripts)+i, stage <= script.until
+					queue, runs := stage*len(scripts)+i, stage <= script.until && !(c.multi && script.until == upkeep)
 					before, got := eval(queue, state), run(queue, script.calls)
 					refused := (c.multi || strings.Contains(got, "NOQUORUM")) && strings.Contains(got, "disk full")
 					if after := eval(queue, state); refused == runs || (after != before) != runs || strings.Contains(got, "UNCERTAIN") {
@@ -167,28 +168,40 @@ func TestLargeWritesLeaveTheReserve(t *testing.T) {
 	})
 }
 
-// The MSETs and DELs of a pipeline travel together. Still an MSET must not pass with a DEL, nor a DEL fail with an MSET.
-func TestPipelinedUnitsOnFullDisks(t *testing.T) {
-	const slots = 24
-	for _, fill := range []string{"SET {#}old v", "SADD {#}old v"} {
+// A pipeline's commands travel together, and may share a transaction. Still full disks refuse exactly those that add data.
+func TestPipelinesOnFullDisks(t *testing.T) {
+	const slots = 12
+	for _, c := range []struct {
+		pattern  string
+		together int // slots in one pipeline
+	}{
+		{"DEL {#}old {#}none; MSET {new#}a 1 {new#}b 2", slots},
+		{"SET {#}new v; SCARD {#}old; DEL {#}old", 1},
+		{"SET {#}new v; SCARD {#}old; SPOP {#}old", slots},
+	} {
 		inSite(t, 3, withMinFreeDisk, func(s *siteRun) {
-			s.each("eu1", slots, fill)
+			s.each("eu1", slots, "SADD {#}old v")
 			s.writeTables()
 			for _, node := range s.Names() {
 				s.Node(node).Disk.SetFree(justFull)
 			}
 			time.Sleep(3 * time.Second)
-			var commands [][]string
-			for n := range slots {
-				commands = append(commands, strings.Fields(fmt.Sprintf("DEL {%d}old {%[1]d}none", n)), strings.Fields(fmt.Sprintf("MSET {new%d}a 1 {new%[1]d}b 2", n)))
-			}
-			replies, err := s.client("eu1").Pipeline(commands...)
-			succeed(s.t, err)
-			for i, command := range commands {
-				if refused := strings.Contains(fmt.Sprint(replies[i]), "disk full"); refused != (command[0] == "MSET") {
-					s.t.Errorf("%v answers %v", command, replies[i])
+			for first := 0; first < slots; first += c.together {
+				var commands [][]string
+				for n := range c.together {
+					for command := range strings.SplitSeq(strings.ReplaceAll(c.pattern, "#", fmt.Sprint(first+n)), "; ") {
+						commands = append(commands, strings.Fields(command))
+					}
 				}
-				s.want("eu1", "EXISTS "+command[1], "(integer) 0")
+				replies, err := s.client("eu1").Pipeline(commands...)
+				succeed(s.t, err)
+				for i, command := range commands {
+					got := fmt.Sprint(replies[i])
+					if strings.Contains(got, "disk full") != strings.HasSuffix(command[0], "SET") || command[0] == "SCARD" && got != "1" {
+						s.t.Errorf("%v answers %s", command, got)
+					}
+					s.want("eu1", "EXISTS "+command[1], "(integer) 0")
+				}
 			}
 		})
 	}
