@@ -176,6 +176,7 @@ func TestPipelinesOnFullDisks(t *testing.T) {
 		together int // slots in one pipeline
 	}{
 		{"DEL {#}old {#}none; MSET {new#}a 1 {new#}b 2", slots},
+		{"SET {#}new v; DEL {#}old", 1},
 		{"SET {#}new v; SCARD {#}old; DEL {#}old", 1},
 		{"SET {#}new v; SCARD {#}old; SPOP {#}old", slots},
 	} {
@@ -202,6 +203,24 @@ func TestPipelinesOnFullDisks(t *testing.T) {
 					}
 					s.want("eu1", "EXISTS "+command[1], "(integer) 0")
 				}
+			}
+		})
+	}
+}
+
+// A leader whose disk has just filled sends a SET on to another owner. The DEL behind it must not run first.
+func TestPipelineKeepsItsOrderWhileADiskFills(t *testing.T) {
+	for _, full := range []string{"eu1", "eu2"} {
+		inSite(t, 3, withMinFreeDisk, func(s *siteRun) {
+			succeed(s.t, s.AwaitSettled())
+			s.fillDisk(full)
+			for n, end := 0, time.Now().Add(2*time.Second); time.Now().Before(end); n++ {
+				key := fmt.Sprint("k", n)
+				replies, err := s.client("eu1").Pipeline([]string{"SET", key, "v"}, []string{"DEL", key})
+				if got := fmt.Sprint(replies); err != nil || got != "[OK 1]" {
+					s.t.Fatalf("with %s full, SET and DEL of %s answer %s, %v", full, key, got, err)
+				}
+				time.Sleep(5 * time.Millisecond)
 			}
 		})
 	}
