@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/paxos"
@@ -84,7 +85,7 @@ func newUnanimousPoll(answers []vote) *poll {
 
 // findFirstNodes asks all seeds who they are, and returns the answers of the first nodes. It
 // sets above to the highest ballot that they have promised. It fails with a *memberError, a
-// *FirstNodesError or errNotFirst.
+// *FirstNodesError, errNotFirst or errContested.
 func (f *founder) findFirstNodes(ctx context.Context, above *paxos.Ballot) ([]vote, error) {
 	p := f.pollSeeds(ctx)
 	for _, addr := range append(f.callers.addrs(), f.listen) {
@@ -101,8 +102,19 @@ func (f *founder) findFirstNodes(ctx context.Context, above *paxos.Ballot) ([]vo
 	if !slices.Contains(f.g.opts.FirstNodes, f.g.opts.Self.Name) {
 		return nil, errNotFirst
 	}
-	*above = p.highestPromise()
+	if *above = p.highestPromise(); f.yieldsTo(above.Proposer) {
+		return nil, errContested
+	}
 	return found, nil
+}
+
+// yieldsTo reports whether the proposer of the highest ballot is another node, and still has time to finish. A ballot
+// needs every vote, so many nodes that propose whenever they can would pre-empt each other for ever.
+func (f *founder) yieldsTo(proposer uint64) bool {
+	if proposer != f.leader {
+		f.leader, f.leaderSince = proposer, time.Now()
+	}
+	return proposer != 0 && proposer != f.g.opts.Self.Actor && time.Since(f.leaderSince) < 2*voteTimeout
 }
 
 // foundByItself makes one attempt to found the cluster with the first nodes, and returns why

@@ -82,6 +82,34 @@ func TestFirstNodesFindEachOtherThroughOneSeed(t *testing.T) {
 	})
 }
 
+// On slow links, some other node begins an attempt during each ballot, and must not pre-empt it.
+func TestManyFirstNodesDoNotDuel(t *testing.T) {
+	t.Parallel()
+	testenv.Medium(t)
+	inBubble(t, func(b *bubble) {
+		var numbers []int
+		var names []string
+		for i := 1; i <= 20; i++ {
+			for _, j := range numbers {
+				b.net.SetDelay(host(i), host(j), 300*time.Millisecond, 400*time.Millisecond)
+			}
+			numbers, names = append(numbers, i), append(names, fmt.Sprint("n", i))
+		}
+		var nodes []*node
+		for _, i := range numbers {
+			o := b.firstOptions(i, numbers...)
+			o.FirstNodes = names
+			nodes = append(nodes, b.start(i, o))
+			time.Sleep(300 * time.Millisecond)
+		}
+		t.Log(within(t, 20*time.Second, "one founds the cluster", func() bool {
+			return slices.ContainsFunc(nodes, func(n *node) bool { return n.View().Ring != nil })
+		}))
+		mustAgree(t, nodes...)
+		stopAll(nodes...)
+	})
+}
+
 func TestFirstNodesWithMistakes(t *testing.T) {
 	t.Parallel()
 	for why, mistake := range map[string]func(*Options){

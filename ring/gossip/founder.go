@@ -40,6 +40,10 @@ type founder struct {
 	answers chan vote
 	token   chan struct{} // a semaphore, held by the proposal in progress
 	callers callers
+
+	// leader is the actor with the highest ballot among the first nodes. The token guards both fields.
+	leader      uint64
+	leaderSince time.Time
 }
 
 // initRequest is an operator's request to found a cluster.
