@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -89,6 +90,23 @@ func TestSlowPrepare(t *testing.T) {
 			time.Sleep(5 * time.Second)
 		})
 		if runs := r.script(n, func(call caller) { call("INCR k") }); runs != 1 || r.number(n, "k") != 1 {
+			t.Errorf("after %d runs the counter is %d", runs, r.number(n, "k"))
+		}
+	})
+}
+
+// A leader is paused until it is too late to begin a prepare. When it answers, nobody seems paused any more.
+func TestPrepareOutlastsPause(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, Options{}, func(r *rig) {
+		r.transactions()
+		leader, n, _ := r.ownersOf("k")
+		execute, pause := leader.executor, sync.OnceFunc(func() { time.Sleep(1500 * time.Millisecond) })
+		leader.SetExecutor(func(ctx context.Context, req quorum.Request, x *forward.Exec) {
+			pause()
+			execute(ctx, req, x)
+		})
+		if runs := r.script(n, func(call caller) { call("INCR k") }); r.number(n, "k") != 1 {
 			t.Errorf("after %d runs the counter is %d", runs, r.number(n, "k"))
 		}
 	})
