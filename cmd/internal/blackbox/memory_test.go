@@ -113,8 +113,10 @@ func TestLargestValueIsNoDeadEnd(t *testing.T) {
 	cluster := startCluster(t, 2, "--cache", "64MiB", "--request-memory", fmt.Sprint(limit), "--timeout", "4s")
 	s, value := cluster.n(1), make([]byte, size+1<<10)
 	rand.Read(value)
-	client := redis.NewClient(&redis.Options{Addr: s.addr(), ReadTimeout: -1})
-	defer client.Close()
+	for _, n := range cluster.nodes { // on a busy machine, a step takes longer than go-redis waits by default
+		n.client = n.rdb().WithTimeout(waitTimeout)
+	}
+	client := s.rdb()
 	if err := client.Set(t.Context(), "{a}0", value, 0).Err(); !isMemoryRefusal(err) {
 		t.Fatalf("a longer value: %v", err)
 	}
