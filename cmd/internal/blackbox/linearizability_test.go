@@ -66,7 +66,11 @@ func TestLinearizabilityOfRedis(t *testing.T) {
 	testenv.Medium(t)
 	socket := fidelity.Start(t, testenv.Redis8, fidelity.Needs{})
 	servers := func(linearize.Mix, string) []string { return []string{"redis"} }
-	checkMixes(t, linearize.Mixes(), servers, func(string) (net.Conn, error) { return net.Dial("unix", socket) })
+	var mixes []linearize.Mix
+	for _, mix := range linearize.Mixes() {
+		mixes = append(mixes, mix.ForRedis())
+	}
+	checkMixes(t, mixes, servers, func(string) (net.Conn, error) { return net.Dial("unix", socket) })
 }
 
 // checkMixes runs a subtest for each mix.

@@ -127,6 +127,14 @@ func (m Mix) FitsCluster() bool {
 	return !m.CrossSlot && !strings.Contains(m.steps, "SELECT") && !strings.Contains(m.steps, "b*")
 }
 
+// ForRedis returns the mix without what Redis itself does not order: its HLEN counts an expired field until that is collected.
+func (m Mix) ForRedis() Mix {
+	if strings.Contains(m.steps, "HPEXPIRE") {
+		m.steps = strings.ReplaceAll(m.steps, ", HLEN a", "")
+	}
+	return m
+}
+
 // Commands returns the names of the commands that race, without those inside transactions and scripts.
 func (m Mix) Commands() []string {
 	return each(parseRequests(m.steps), func(r request) string { return cmp.Or(r.wrapper, r.commands[0][0]) })
