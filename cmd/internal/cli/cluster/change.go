@@ -92,7 +92,7 @@ func (a commands) changeCommand(c change) *ffcli.Command {
 		if err != nil {
 			return err
 		}
-		client := t.Client(adminTimeout)
+		client := t.Client(changeTimeout)
 		defer client.Close()
 		if !yes {
 			if err := a.plan(ctx, client, words); err != nil {

@@ -15,6 +15,10 @@ import (
 // adminTimeout bounds a request to a node.
 const adminTimeout = 5 * time.Second
 
+// changeTimeout bounds a change of members, or its plan. For these the node replays the whole membership history, and
+// it makes the change even if nobody waits for the reply.
+const changeTimeout = 30 * time.Second
+
 // commands makes the subcommands.
 type commands cli.Output
 

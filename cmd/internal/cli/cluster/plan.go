@@ -55,7 +55,7 @@ func (a commands) planCommand() *ffcli.Command {
 		if err != nil {
 			return err
 		}
-		client := t.Client(adminTimeout)
+		client := t.Client(changeTimeout)
 		defer client.Close()
 		if err := a.plan(ctx, client, words); redis.HasErrorPrefix(err, "syntax error") {
 			return fmt.Errorf("%w. The usage is: %s. Several joins need a node of 0.10.0 or later, and several leaves one of 0.12.0", t.Explain(err), c.ShortUsage)
@@ -143,7 +143,7 @@ func (a commands) plan(ctx context.Context, client *redis.Client, words []any) e
 }
 
 func fetchPlan(ctx context.Context, client *redis.Client, words []any) (report.Record, error) {
-	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	reply, err := client.Do(ctx, append([]any{"DCLUSTER", "PLAN"}, words...)...).Result()
 	if err != nil {
