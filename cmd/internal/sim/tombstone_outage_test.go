@@ -50,7 +50,7 @@ func TestCollectionDuringAnOutage(t *testing.T) {
 				}
 				if name != "crashes" { // which lose track of the slots that have cells
 					for _, key := range others {
-						run("Y: SET " + key + " old")
+						run("Y: SET "+key+" old", "1s") // a cut before the last owner has answered would leave a hint at X
 					}
 				}
 				run(outageScripts[name]...)
