@@ -203,12 +203,8 @@ func (c *changes) checkHistory() {
 	c.audit(withRetries(ops, c.killed, c.detected))
 }
 
-// excused reports whether a request may have failed because a node was killed, or its
-// client is broken.
+// excused reports whether a request may have failed because a node was killed.
 func (c *changes) excused(o op) bool {
-	if strings.Contains(o.err, "cannot pickle '_thread.lock'") {
-		return true // redis-py before 4.4, when a node that it knows from the beginning has stopped
-	}
 	return o.outcome == uncertain && o.end > c.killed && o.start < c.detected
 }
 

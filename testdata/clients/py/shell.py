@@ -13,6 +13,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 from redis.cluster import ClusterNode, RedisCluster
 
+RedisCluster.__deepcopy__ = lambda client, _: client  # load.py says why
+
 mine = threading.local()
 
 
