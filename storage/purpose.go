@@ -7,8 +7,8 @@ type Purpose uint8
 const (
 	// Growth adds data. A full disk refuses it.
 	Growth Purpose = iota
-	// Upkeep adds a little to keep a queue going, as a script does that pauses it or retries a job. A rate limiter's script
-	// looks the same, so Upkeep has none of the workers' space.
+	// Upkeep adds a little to keep a queue going, as a script does that pauses it or retries a job. The script of a
+	// sliding-window rate limiter looks the same, so Upkeep has none of the workers' space.
 	Upkeep
 	// Drain adds data on the way to removing more, as the worker of a queue does, or a replica that has to catch up first.
 	Drain

@@ -13,7 +13,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// Prepared is what a cross-slot transaction has written at one slot leader.
+// Prepared is what a two-phase commit has written at one slot leader.
 type Prepared struct {
 	Leader  string           // "": this node
 	Cells   []wire.KeyedCell // in the order in which they were written; not changed

@@ -22,9 +22,9 @@
 // for being late. A node that is silent or stuck gets no new requests if others can serve them. But what only it can
 // answer waits for peer.MaxHiccup, because a pause looks like a failure until it ends.
 //
-// A node whose disk is full, fails or hangs is degraded while its health checks say so. It runs no
-// commands. It is still sent the cells that it owns, but a fallback gets a hint at once. A node that package
-// outlier has ejected counts as degraded too, but keeps its place in quorums.
+// A node whose disk is full, fails or hangs is degraded while its health checks say so. It runs
+// commands only if no other node can. It is still sent the cells that it owns, but a fallback gets a hint at once.
+// A node that package outlier has ejected counts as degraded too, but keeps its place in quorums.
 //
 // # Who tries again
 //

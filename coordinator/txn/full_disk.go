@@ -13,8 +13,9 @@ import (
 //  3. If a leader has no room for that purpose, the transaction runs again at the slot's next owner (reroute.go).
 //  4. If its quorum needs full disks, W nodes have to have room for a commit record, or that is withdrawn (commit_record.go).
 //
-// So the coordinator's own disk does not matter while other nodes have room. If no owner passes step 3, or step 4 fails, the
-// client gets NOQUORUM with a disk's error, and nothing has taken effect. It gets UNCERTAIN if the record cannot be withdrawn.
+// So the coordinator's own disk does not matter while other nodes have room, and if all owners are known to be full, a fallback
+// with room leads the slot. If no owner passes step 3, or step 4 fails, the client gets NOQUORUM with a disk's error, and nothing
+// has taken effect. It gets UNCERTAIN if the record cannot be withdrawn, or if disks have filled so recently that step 4 was skipped.
 
 // diskReport is what a leader says with each prepare.
 type diskReport struct {
@@ -49,4 +50,15 @@ func (t *twoPhase) needsFullDisks(need int) bool {
 	canStore := len(t.m.router.Ring().Members()) - t.m.router.DegradedPeers()
 	return t.effects.has(grows) && (canStore < need || canStore == need && t.m.replica.HasFullDisk() ||
 		slices.ContainsFunc(t.leaders, func(l *leader) bool { return l.disk.admits != storage.Growth }))
+}
+
+// purposeAtReplicas returns the purpose for which a commit's writes are replicated.
+func purposeAtReplicas(p storage.Purpose, onFullDisks bool) storage.Purpose {
+	switch {
+	case !onFullDisks: // full replicas keep their last room for when no owner has any
+		return min(p, storage.Drain)
+	case p == storage.Upkeep: // the record was admitted for that, and a batch of writes cannot name it
+		return storage.Drain
+	}
+	return p
 }

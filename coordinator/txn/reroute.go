@@ -8,7 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 )
 
-// Refusals are, by slot, the nodes that have answered a transaction with stateElsewhere. Its next
+// Refusals are, by slot, the nodes that have answered stateElsewhere, or have no room for a transaction. Its next
 // attempts go to the other owners, which then request the slots' leadership as after any change.
 type Refusals struct {
 	bySlot      map[uint16][]string
@@ -29,7 +29,7 @@ func (r *Refusals) add(router *route.Router, l *leader) {
 }
 
 // route returns the node that is to lead a slot. Once all owners have refused it, they are tried
-// again, unless the cause is a disk: no stand-in replaces owners that can be reached.
+// again, unless the cause is a disk. A stand-in can get only the first attempt.
 func (r *Refusals) route(router *route.Router, slot uint16) (node string, err error) {
 	if refused := r.bySlot[slot]; len(refused) > 0 {
 		node, standIn, err := router.RouteAround(slot, command.RMW, refused)

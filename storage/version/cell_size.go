@@ -88,7 +88,7 @@ func footprintOf(members []zset.Member) (n int) {
 
 // GrowsWith reports whether merging w may make c need more space: w has a value that c lacks,
 // or an increment. Deletes, a new expiry for the same value, and a stream's metadata do not
-// count. A full disk accepts only cells for which it is false. w is whole, a delta, or the result
+// count. A full disk needs no room for other cells. w is whole, a delta, or the result
 // of a merge into c. If c is a head, the fields of w are loaded into it.
 func (c *Cell) GrowsWith(w *Cell) bool {
 	if c == nil {
