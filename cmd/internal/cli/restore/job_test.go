@@ -1,6 +1,8 @@
 package restore
 
 import (
+	"context"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -47,5 +49,16 @@ func TestAnotherProductMustBeNamed(t *testing.T) {
 	o.nodeIsNamed = true
 	if err := run(t.Context(), o, file, &stderr); err != nil || !strings.Contains(stderr.String(), "NOT dynaring, at "+o.node.Node) {
 		t.Errorf("with -a: %v\n%s", err, &stderr)
+	}
+}
+
+func TestSignalIsAcknowledged(t *testing.T) {
+	t.Parallel()
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	var stderr strings.Builder
+	o := options{node: connect.Flags{Node: startOtherServer(t)}, nodeIsNamed: true}
+	if err := run(ctx, o, os.DevNull, &stderr); !errors.Is(err, errInterrupted) || !strings.Contains(stderr.String(), "Stopping after") {
+		t.Errorf("%v\n%s", err, &stderr)
 	}
 }
