@@ -49,7 +49,7 @@ func printHistory(w io.Writer, width int, reply any) error {
 	fmt.Fprintln(tw, "TIME (UTC)\tKIND\tNAME\tISSUER\tDETAIL")
 	longestWord := 0
 	for _, e := range events {
-		detail := shortenDetail(e.Text("kind"), e.Text("detail"))
+		detail := describeDetail(e)
 		for word := range strings.FieldsSeq(detail) {
 			longestWord = max(longestWord, len(word))
 		}
@@ -76,8 +76,13 @@ func formatTimes(events []report.Record, layout string) {
 	}
 }
 
-// shortenDetail counts the slots of a ready event, which may have hundreds of ranges, and lets other lists break.
-func shortenDetail(kind, detail string) string {
+// describeDetail returns an event's detail for a terminal. It counts the slots of a ready event, which may have
+// hundreds of ranges, and lets other lists break.
+func describeDetail(e report.Record) string {
+	kind, detail := e.Text("kind"), e.Text("detail")
+	if kind == "replace" && detail == "by="+e.Text("name") {
+		return "cancelled"
+	}
 	ranges, hasSlots := strings.CutPrefix(detail, "slots=")
 	if kind != "ready" || !hasSlots {
 		return strings.ReplaceAll(detail, ",", ", ")

@@ -49,3 +49,14 @@ e1  1970-01-01T00:00:01.500Z  handover  n1    n1      slots=129
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }
+
+func TestHistoryNamesACancelledReplacement(t *testing.T) {
+	var b strings.Builder
+	err := printHistory(&b, 80, []any{
+		[]any{"kind", "replace", "name", "n4", "detail", "by=n7"},
+		[]any{"kind", "replace", "name", "n4", "detail", "by=n4"},
+	})
+	if got := b.String(); err != nil || !strings.Contains(got, "by=n7\n") || !strings.HasSuffix(got, "cancelled\n") {
+		t.Errorf("%v\n%s", err, got)
+	}
+}
