@@ -267,6 +267,8 @@ func (n *fakeNode) Ejection() outlier.Ejection { return outlier.Ejection{} }
 
 func (n *fakeNode) ReachesOtherSite() bool { return false }
 
+func (n *fakeNode) MayHaveFullDisk() bool { return false }
+
 // Merger returns one that merges nothing, as fakeTwoPhase takes no locks.
 func (n *fakeNode) Merger() *txn.Merger { return txn.NewMerger() }
 

@@ -44,6 +44,11 @@ func (t *twoPhase) admit() (_ storage.Purpose, err error) {
 	return purpose, err
 }
 
+// MayHaveFullDisk implements [Cluster].
+func (m *Manager) MayHaveFullDisk() bool {
+	return m.replica.HasFullDisk() || m.router.DegradedPeers() > 0
+}
+
 // needsFullDisks reports whether a commit that may add data counts on full disks for its quorum of need. It then needs a
 // record, which they can refuse: its writes can no longer be taken back.
 func (t *twoPhase) needsFullDisks(need int) bool {

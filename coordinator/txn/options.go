@@ -51,6 +51,8 @@ type Cluster interface {
 	ReachesOtherSite() bool
 	// Ejection returns why this node is ejected; zero: it is not.
 	Ejection() outlier.Ejection
+	// MayHaveFullDisk reports whether some node, this one included, is known to have trouble storing.
+	MayHaveFullDisk() bool
 	// Begin begins a two-phase commit.
 	Begin(o Options, earlier *Refusals) TwoPhase
 	// Merger returns the node's Merger.

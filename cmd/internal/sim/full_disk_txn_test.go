@@ -176,6 +176,8 @@ func TestPipelinesOnFullDisks(t *testing.T) {
 		together int // slots in one pipeline
 	}{
 		{"DEL {#}old {#}none; MSET {new#}a 1 {new#}b 2", slots},
+		{"MSET {#}a 1 {#}b 2; DEL {#}old {#}none", 1},
+		{"MSET {#}a 1 {#}b 2; DEL {#}none {#}a; MSET {#}c 1 {#}d 2; DEL {#}old {#}none", slots},
 		{"SET {#}new v; DEL {#}old", 1},
 		{"SET {#}new v; SCARD {#}old; DEL {#}old", 1},
 		{"SET {#}new v; SCARD {#}old; SPOP {#}old", slots},
