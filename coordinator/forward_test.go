@@ -283,11 +283,11 @@ func TestBusyOwnerIsWaitedFor(t *testing.T) {
 		}
 		owner.SetExecutor(run)
 		time.Sleep(wire.MaxBusy)
-		took = 3 * route.DefaultTimeout
-		r.setSync(owner.name, took)
+		const stall = 3 * route.DefaultTimeout
+		r.setSync(owner.name, stall)
 		began := time.Now()
 		reply, err := out.incr("k")
-		if waited := time.Since(began); reply != "4" || err != nil || waited > took+reportDelayEvery { // a stalled sync is waited for too
+		if waited := time.Since(began); reply != "4" || err != nil || waited > stall+reportDelayEvery { // a stalled sync is waited for too
 			t.Fatalf("%s, %v after %v", reply, err, waited)
 		}
 		if !out.Degraded(owner.name) {
