@@ -52,6 +52,28 @@ func TestPullFromFormerOwner(t *testing.T) {
 	}
 }
 
+// The node that has deleted a large collection sends its tombstone. A peer that has missed the delete sees no change
+// of its slot, and if its disk is full, it has no other way out (invariant: no dead end).
+func TestRepairSendsWhatHasReplacedALargeCollection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := startCluster(t, 3)
+		defer o.close()
+		k, large := testKey(1), pagedHash(t, 101, false)
+		deleted := newMinter(102).edit(t, large, version.Edit{Kind: version.Hash, Replace: true})
+		for _, n := range o.nodes {
+			n.put(wire.KeyedCell{Key: k, Cell: large})
+		}
+		time.Sleep(maxCompareDelay)
+		o.nodes[0].put(wire.KeyedCell{Key: k, Cell: deleted})
+		time.Sleep(maxCompareDelay) // far less than fullEvery
+		for _, n := range o.nodes {
+			if !n.has(k, deleted) {
+				t.Errorf("%s still has the collection", n.name)
+			}
+		}
+	})
+}
+
 // pagedHash returns a hash of several pages. With ownGeneration, it follows one that has expired.
 func pagedHash(t *testing.T, actor uint64, ownGeneration bool) *version.Cell {
 	w, fill := newMinter(actor), version.Edit{Kind: version.Hash}
