@@ -74,7 +74,12 @@ func (g *group) admitBatch(w *work) error {
 	if g.diskFull == nil {
 		return nil
 	}
-	if w.update != nil && !slices.ContainsFunc(w.update.Ops, func(u Update) bool { return g.admitUpdate(&u) == nil }) {
+	if w.update != nil {
+		for i := range w.update.Ops { // not copied, because other lanes write the outcomes of theirs
+			if g.admitUpdate(&w.update.Ops[i]) == nil {
+				return nil
+			}
+		}
 		return g.diskFull
 	}
 	b, ok := w.task.(*ApplyBatch)
