@@ -90,14 +90,17 @@ func describeAll(r *Reader, err error) (all []string, _ error) {
 	return all, err
 }
 
-var word = rapid.OneOf(
-	rapid.SliceOfN(rapid.Byte(), 0, 70),
-	rapid.Map(rapid.Int64(), func(n int64) []byte { return strconv.AppendInt(nil, n, 10) }),
-)
+// word is a function, because parallel tests cannot share a generator.
+func word() *rapid.Generator[[]byte] {
+	return rapid.OneOf(
+		rapid.SliceOfN(rapid.Byte(), 0, 70),
+		rapid.Map(rapid.Int64(), func(n int64) []byte { return strconv.AppendInt(nil, n, 10) }),
+	)
+}
 
 func drawValue(t *rapid.T) rdb.Value {
 	v := rdb.Value{Kind: rdb.Kind(rapid.IntRange(0, int(rdb.Stream)).Draw(t, "kind"))}
-	names := rapid.SliceOfNDistinct(word, 1, 40, func(b []byte) string { return string(b) }).Draw(t, "names")
+	names := rapid.SliceOfNDistinct(word(), 1, 40, func(b []byte) string { return string(b) }).Draw(t, "names")
 	switch v.Kind {
 	case rdb.String:
 		v.String = names[0]
@@ -110,7 +113,7 @@ func drawValue(t *rapid.T) rdb.Value {
 	case rdb.Hash:
 		expiry := rapid.OneOf(rapid.Just[int64](0), rapid.Int64Range(0, rapid.SampledFrom([]int64{0, rdb.MaxFieldExpiry}).Draw(t, "latest")))
 		for _, name := range names {
-			v.AddField(name, word.Draw(t, "value"), expiry.Draw(t, "expiry"))
+			v.AddField(name, word().Draw(t, "value"), expiry.Draw(t, "expiry"))
 		}
 	case rdb.Stream:
 		if v.Stream = streamOf(names[1:]); rapid.Bool().Draw(t, "idempotent") {
@@ -162,9 +165,9 @@ func drawFile(t *rapid.T) (file []byte, want []string) {
 	var out bytes.Buffer
 	w := NewWriter(&out, Header{Version: rapid.SampledFrom([]int{0, VersionRedis74}).Draw(t, "version")})
 	for range rapid.IntRange(0, 5).Draw(t, "keys") {
-		k := Key{DB: rapid.IntRange(0, 99).Draw(t, "db"), Name: word.Draw(t, "key"), Expiry: rapid.Int64Min(0).Draw(t, "expiry")}
+		k := Key{DB: rapid.IntRange(0, 99).Draw(t, "db"), Name: word().Draw(t, "key"), Expiry: rapid.Int64Min(0).Draw(t, "expiry")}
 		v := drawValue(t)
-		for _, value := range rapid.SliceOfN(word, 0, 2).Draw(t, "siblings") {
+		for _, value := range rapid.SliceOfN(word(), 0, 2).Draw(t, "siblings") {
 			k.Siblings = append(k.Siblings, Sibling{value, k.Expiry / 2})
 		}
 		write := (*Writer).WriteKey
