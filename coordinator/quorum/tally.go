@@ -28,8 +28,9 @@ type tally struct {
 	groups    *[]ownerGroup
 	fallbacks uint64 // fallbacks, which vote in every group
 	loose     bool   // voters outside a group make up for its missing owners
-	// strict suspends the votes of fallbacks: the owners can form a quorum by themselves.
-	strict bool
+	// expected are the owners, or the stand-in, whose own copy of a write is still expected. Fallbacks vote only
+	// together with all of them, because a read may ask just those and the owners that were given up.
+	expected uint64
 }
 
 // newTally returns a tally of need votes among the voters.
@@ -79,7 +80,7 @@ func (t *tally) acks() int { return t.votes(t.succeeded) }
 
 // votes returns how many votes a set of nodes has.
 func (t *tally) votes(set uint64) int {
-	if t.strict {
+	if t.expected&^set != 0 {
 		set &^= t.fallbacks
 	}
 	if t.groups != nil {
@@ -87,6 +88,9 @@ func (t *tally) votes(set uint64) int {
 	}
 	return bits.OnesCount64(set & t.voters)
 }
+
+// needsFallbacks reports whether the expected owners are too few for a quorum.
+func (t *tally) needsFallbacks() bool { return t.votes(t.expected) < t.need }
 
 // outcome says where the request stands.
 func (t *tally) outcome() outcome {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -118,4 +119,35 @@ func TestBypassedLeaderGivesNoNumberTwice(t *testing.T) {
 			}
 		})
 	}
+}
+
+// One owner's disk hangs, and the leader's syncs are late, so fallbacks cover for both. Once the leader is ejected,
+// reads ask the two other owners. So its last writes must have waited for the third (invariant: read your writes).
+func TestWriteWaitsForTheLastHealthyOwner(t *testing.T) {
+	inSite(t, 5, nil, func(s *siteRun) {
+		owners := regexp.MustCompile(`eu\d`).FindAllString(s.do("eu1", "DEXPLAIN {k}"), 3)
+		hung, leader, healthy := owners[0], owners[1], owners[2]
+		s.Net.SetDelay(leader, healthy, 130*time.Millisecond, 130*time.Millisecond)
+		s.Net.SetDelay(leader, hung, 130*time.Millisecond, 130*time.Millisecond)
+		s.Node(hung).Disk.SetSyncDelay(8*time.Second, 8*time.Second)
+		var clients sync.WaitGroup
+		for n := range 300 {
+			if n == 200 {
+				s.Node(leader).Disk.SetSyncDelay(150*time.Millisecond, 150*time.Millisecond)
+			}
+			clients.Go(func() {
+				writer, reader, key := s.newClient(leader), s.newClient(healthy), fmt.Sprint("{k}", n)
+				defer writer.Close()
+				defer reader.Close()
+				if got := FormatReply(writer.Do("INCR", key)) + ", " + FormatReply(reader.Do("GET", key)); got != "(integer) 1, 1" {
+					t.Errorf("INCR and GET of %s: %s", key, got)
+				}
+			})
+			time.Sleep(20 * time.Millisecond) // so that the ejection meets updates at each of their steps
+		}
+		clients.Wait()
+		if !regexp.MustCompile("this node is ejected.* node=" + leader).MatchString(s.Log.Tail(maxLogLines)) {
+			t.Errorf("%s was not ejected", leader)
+		}
+	})
 }
