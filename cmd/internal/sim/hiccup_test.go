@@ -146,7 +146,7 @@ func TestWriteWaitsForTheLastHealthyOwner(t *testing.T) {
 			time.Sleep(20 * time.Millisecond) // so that the ejection meets updates at each of their steps
 		}
 		clients.Wait()
-		if !regexp.MustCompile("this node is ejected.* node=" + leader).MatchString(s.Log.Tail(maxLogLines)) {
+		if !regexp.MustCompile(ejectedLine + ".* node=" + leader).MatchString(s.Log.Tail(maxLogLines)) {
 			t.Errorf("%s was not ejected", leader)
 		}
 	})

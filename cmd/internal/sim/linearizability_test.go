@@ -88,6 +88,8 @@ type orderRun struct {
 const (
 	extraNode  = "extra" // joins or leaves
 	orderRaces = 6       // at a time
+
+	ejectedLine = "this node is ejected"
 )
 
 func (r *orderRun) start(t *testing.T, seed uint64) {
@@ -118,7 +120,7 @@ func (r *orderRun) addNode(name string) {
 func (r *orderRun) close() {
 	r.t.Logf("%d histories on %v, clocks up to %v apart, knobs %v", r.begun, r.Names(), r.skew, changedKnobs(r.opts.Knobs))
 	for line := range strings.Lines(r.Log.Tail(maxLogLines)) {
-		if strings.Contains(line, "this node is ejected") {
+		if strings.Contains(line, ejectedLine) {
 			r.t.Log(line)
 		}
 	}
@@ -205,12 +207,25 @@ func (r *orderRun) overload() {
 		}
 		time.Sleep(length)
 	}
+	var writing sync.WaitGroup
 	r.recordDuring(5*orderRaces, r.Names(), func() {
 		for !r.hasRounds(2) {
-			slowSyncs(700*time.Millisecond, 700*time.Millisecond, 300*time.Millisecond)
+			slowSyncs(700*time.Millisecond, 700*time.Millisecond, 0)
+			writing.Go(func() { // the races may be idle, and a disk that stalls alone is a fault
+				client := NewClient(r.clients, r.Node("n1").Addr(), time.Minute)
+				defer client.Close()
+				if reply := FormatReply(client.Do("SET", "stall", "1")); reply != "OK" {
+					r.t.Errorf("SET in a stall: %s", reply)
+				}
+			})
+			time.Sleep(300 * time.Millisecond)
 			slowSyncs(time.Millisecond, 40*time.Millisecond, 2*time.Second)
 		}
 	})
+	writing.Wait()
+	if strings.Contains(r.Log.Tail(maxLogLines), ejectedLine) {
+		r.t.Error("a stall of all disks has ejected a node")
+	}
 }
 
 func (r *orderRun) join() {
