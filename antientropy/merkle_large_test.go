@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
@@ -52,26 +53,31 @@ func TestPullFromFormerOwner(t *testing.T) {
 	}
 }
 
-// The node that has deleted a large collection sends its tombstone. A peer that has missed the delete sees no change
+// The node that has deleted or replaced a large collection sends its cell. A peer that has missed that write sees no change
 // of its slot, and if its disk is full, it has no other way out (invariant: no dead end).
 func TestRepairSendsWhatHasReplacedALargeCollection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		o := startCluster(t, 3)
-		defer o.close()
-		k, large := testKey(1), pagedHash(t, 101, false)
-		deleted := newMinter(102).edit(t, large, version.Edit{Kind: version.Hash, Replace: true})
-		for _, n := range o.nodes {
-			n.put(wire.KeyedCell{Key: k, Cell: large})
-		}
-		time.Sleep(maxCompareDelay)
-		o.nodes[0].put(wire.KeyedCell{Key: k, Cell: deleted})
-		time.Sleep(maxCompareDelay) // far less than fullEvery
-		for _, n := range o.nodes {
-			if !n.has(k, deleted) {
-				t.Errorf("%s still has the collection", n.name)
+	large := pagedHash(t, 101, false)
+	for name, next := range map[string]*version.Cell{
+		"a delete":      newMinter(102).edit(t, large, version.Edit{Kind: version.Hash, Replace: true}),
+		"a long string": newMinter(102).write(t, large, version.Write{Value: make([]byte, 2*knobs.Default().PagedBytes)}),
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			o := startCluster(t, 3)
+			defer o.close()
+			k := testKey(1)
+			for _, n := range o.nodes {
+				n.put(wire.KeyedCell{Key: k, Cell: large})
 			}
-		}
-	})
+			time.Sleep(maxCompareDelay)
+			o.nodes[0].put(wire.KeyedCell{Key: k, Cell: next})
+			time.Sleep(maxCompareDelay) // far less than fullEvery
+			for _, n := range o.nodes {
+				if !n.has(k, next) {
+					t.Errorf("%s has missed %s, and still has the collection", n.name, name)
+				}
+			}
+		})
+	}
 }
 
 // pagedHash returns a hash of several pages. With ownGeneration, it follows one that has expired.

@@ -175,8 +175,8 @@ func (p *repairPlan) add(k wire.Key, local *version.Cell, remote wire.Answer) (e
 func (p *repairPlan) addWrites(k wire.Key, local *version.Cell, remote wire.Answer) {
 	if remote.Observed == nil {
 		// Either side may be behind. If it is the peer, its slot may not have changed, and so is not due there.
-		// A small cell, such as a tombstone, may have replaced the peer's collection.
-		if p.pull = append(p.pull, k); local.IsHead() || local != nil && local.Size() < p.local.Knobs.SplitBytes {
+		// Any cell, such as a tombstone, may have replaced the peer's collection.
+		if p.pull = append(p.pull, k); local != nil {
 			p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: local})
 		}
 		return
