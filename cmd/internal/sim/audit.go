@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -42,17 +41,14 @@ func (c *checker) converged(disks Holdings, now int64) {
 		c.report(err.Error())
 		return
 	}
-	merged, freeing := disks.Merged(), disks.beingFreed(now)
-	missedSweep := disks.missedSweeps(merged)
+	merged := disks.Merged()
 	for _, key := range sortedKeys(merged) {
 		held := make(map[uint64]bool) // digests; 0: nothing
 		for _, node := range (ring.Scope{Sites: r.Sites()}).Owners(ring.Slot([]byte(key))) {
-			if !missedSweep[node][key] {
-				held[disks[node].Cells[key].Digest()] = true
-			}
+			held[disks[node].Cells[key].Digest()] = true
 		}
 		collecting := len(held) == 2 && held[0] && dead(merged[key], now)
-		if len(held) > 1 && !collecting && !freeing[key] {
+		if len(held) > 1 && !collecting {
 			c.report(fmt.Sprintf("the owners of %s differ:\n    %s", key, strings.Join(disks.describe(r, key), "\n    ")))
 		}
 	}
@@ -63,51 +59,12 @@ func (c *checker) converged(disks Holdings, now int64) {
 	}
 	disks.each(func(node, owner, key string, cell *version.Cell) {
 		switch p := cmp.Or(r.SiteOf(node), r).Lookup(ring.Slot([]byte(key))); {
-		case owner != "" && (freeing[key] || missedSweep[owner][key]):
 		case owner != "":
 			c.report(fmt.Sprintf("%s still has a hint of %s for %s: %s", node, key, owner, describeCell(cell)))
 		case p.Role(node) != ring.Owner && p.Role(node) != ring.Pending:
 			c.report(fmt.Sprintf("%s has %s, of which it is not an owner: %s", node, key, describeCell(cell)))
 		}
 	})
-}
-
-// beingFreed returns the strings that have expired on every disk, and whose value some node has freed. The
-// nodes stop one after the other, and begin to free values as soon as the first is away.
-func (h Holdings) beingFreed(now int64) map[string]bool {
-	freed, alive := map[string]bool{}, map[string]bool{}
-	h.each(func(_, _, key string, cell *version.Cell) {
-		alive[key] = alive[key] || !dead(cell, now)
-		freed[key] = !alive[key] && (freed[key] || slices.ContainsFunc(cell.Versions, isFreed))
-	})
-	return freed
-}
-
-// missedSweeps returns, by owner, the keys of which it lacks only a sweep of dead fields, and has a hint waiting. A sweep is
-// a write that comes some time after the cluster has settled, so it can fall between the stops of two nodes.
-func (h Holdings) missedSweeps(merged Cells) map[string]map[string]bool {
-	missed := map[string]map[string]bool{}
-	for node := range h {
-		missed[node] = map[string]bool{}
-	}
-	h.each(func(_, owner, key string, _ *version.Cell) {
-		if h[owner] != nil {
-			missed[owner][key] = lacksOnlyASweep(h[owner].Cells[key], merged[key])
-		}
-	})
-	return missed
-}
-
-// lacksOnlyASweep reports whether merged is a copy of a collection less some fields that a sweep may free.
-func lacksOnlyASweep(c, merged *version.Cell) bool {
-	if !c.IsCollection() || !merged.IsCollection() || len(merged.Fields) >= len(c.Fields) {
-		return false
-	}
-	stable := version.CommonHistory([]*version.Cell{c})
-	needed := func(fields []version.Field) []version.Field {
-		return slices.DeleteFunc(slices.Clone(fields), func(f version.Field) bool { return stable.Frees(&f) })
-	}
-	return slices.EqualFunc(needed(c.Fields), needed(merged.Fields), func(a, b version.Field) bool { return reflect.DeepEqual(a, b) })
 }
 
 // isFreed reports whether [version.Cell.FreeValues] has reached this copy of a version.

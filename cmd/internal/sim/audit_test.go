@@ -10,7 +10,6 @@ import (
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
-	"github.com/dynaring/dynaring/storage/version/hlc"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
@@ -62,13 +61,6 @@ func judge(t *testing.T, disks Holdings, ops []*Op) {
 	old := version.NewCell([]version.Version{{Dot: vclock.Dot{Actor: vclock.Actor{ID: 7}, Counter: 1}, Time: 1, Value: []byte("old")}}, nil)
 	deleted := disks[r.Lookup(ring.Slot([]byte("dead"))).Owners[0]].Cells["dead"]
 	gone := version.NewCell([]version.Version{{Dot: *firstDot(ops, DPut, "dead"), Time: 1, Value: []byte("v")}}, nil)
-	unswept, swept, shortened := hashesAroundASweep(t)
-	hinted := func(missed *version.Cell) func(Holdings) {
-		return func(h Holdings) {
-			h[owners[0]].Cells["{k}h"], h[owners[1]].Cells["{k}h"], h[owners[2]].Cells["{k}h"] = unswept, missed, missed
-			h[other].Hints = map[string]Cells{owners[0]: {"{k}h": missed}}
-		}
-	}
 	for name, tc := range map[string]struct {
 		change func(h Holdings)
 		want   string
@@ -78,9 +70,6 @@ func judge(t *testing.T, disks Holdings, ops []*Op) {
 		"different":         {func(h Holdings) { h[owners[2]].Cells["k"] = old }, "the owners of k differ"},
 		"lost":              {func(h Holdings) { every(h, func(c Cells) { delete(c, "k") }) }, "no disk holds"},
 		"a hint":            {func(h Holdings) { h[other].Hints = map[string]Cells{owners[0]: {"k": old}} }, "still has a hint"},
-		"a hinted sweep":    {hinted(swept), ""},
-		"a hinted removal":  {hinted(shortened), "the owners of {k}h differ"},
-		"a lost sweep":      {func(h Holdings) { hinted(swept)(h); h[other].Hints = nil }, "the owners of {k}h differ"},
 		"a stray":           {func(h Holdings) { h[other].Cells["k"] = h[owners[0]].Cells["k"] }, "of which it is not an owner"},
 		"another history":   {func(h Holdings) { h[other].History, _ = ring.NewHistory() }, "different histories"},
 		"wrong leaves":      {func(h Holdings) { h[other].Wrong = []string{"slot 7"} }, "keeps wrong leaves"},
@@ -118,23 +107,4 @@ func firstDot(ops []*Op, kind Kind, key string) *vclock.Dot {
 		}
 	}
 	return nil
-}
-
-// hashesAroundASweep returns a hash with a dead field, what its sweep leaves, and that without another field.
-func hashesAroundASweep(t *testing.T) (unswept, swept, shortened *version.Cell) {
-	actor := uint64(0)
-	edit := func(c *version.Cell, sweep *version.Stable, changes ...version.FieldChange) *version.Cell {
-		actor++
-		mint := version.Mint{Actor: vclock.Actor{ID: actor}, Time: hlc.TimestampAt(int64(actor)), Now: int64(actor)}
-		next, _, _, err := c.Edit(mint, version.Edit{Kind: version.Hash, Sweep: sweep, Changes: changes})
-		succeed(t, err)
-		return next
-	}
-	field := func(name string, value []byte) version.FieldChange {
-		return version.FieldChange{Name: []byte(name), Value: value}
-	}
-	counted := edit(nil, nil, field("a", []byte("v")), field("b", []byte("v")), version.FieldChange{Name: []byte("n"), Add: true, By: 1})
-	unswept = edit(counted, nil, field("n", nil))
-	swept = edit(unswept, new(version.CommonHistory([]*version.Cell{unswept})), field("n", nil))
-	return unswept, swept, edit(swept, nil, field("b", nil))
 }

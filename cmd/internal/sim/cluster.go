@@ -279,9 +279,7 @@ func (c *Cluster) Stop(name string) error {
 	if !n.Running() {
 		return fmt.Errorf("%s is not running", name)
 	}
-	c.Net.ReleaseTo(name)     // it waits for its connections' readers
-	n.Disk.SetSyncDelay(0, 0) // its last syncs happen with locks held
-	n.cancel()
+	c.beginStop(name)
 	err := await(n.stopped)
 	n.stopped = nil
 	if gone := (*gossip.RemovedError)(nil); errors.As(err, &gone) {
@@ -296,6 +294,13 @@ func (c *Cluster) Stop(name string) error {
 		return fmt.Errorf("%s: clean stop: %w", name, err)
 	}
 	return nil
+}
+
+// beginStop tells a node to stop cleanly. It may be called again.
+func (c *Cluster) beginStop(name string) {
+	c.Net.ReleaseTo(name)                 // it waits for its connections' readers
+	c.nodes[name].Disk.SetSyncDelay(0, 0) // its last syncs happen with locks held
+	c.nodes[name].cancel()
 }
 
 // await waits for a node that was told to stop.

@@ -108,7 +108,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 }
 
 // awaitFieldExpiries waits until the workload's fields have expired. Their removals are writes, which must not
-// fall between the stops of two nodes for the audit.
+// be in flight when the nodes stop for the audit.
 func awaitFieldExpiries(h *History) {
 	for _, o := range h.Ops() {
 		if o.expiresField() && o.TTL < farAhead {
@@ -258,8 +258,12 @@ func (r Run) audit(c *Cluster, h *History, rules Rules) (broken []string, err er
 	return broken, nil
 }
 
-// stopAndRead stops all nodes cleanly and reads their disks.
+// stopAndRead stops all nodes cleanly and reads their disks. They stop at one moment, or those that are left would
+// go on with background writes, such as sweeps, which the first ones miss.
 func (c *Cluster) stopAndRead() (Holdings, error) {
+	for _, name := range c.Names() {
+		c.beginStop(name)
+	}
 	for _, name := range c.Names() {
 		if err := c.Stop(name); err != nil {
 			return nil, err
