@@ -77,8 +77,6 @@ func Command(out cli.Output) *ffcli.Command {
 				return fmt.Errorf("unexpected argument %q: %w", args[1], errNoSource)
 			}
 			fs.Visit(func(f *flag.Flag) { o.nodeIsNamed = o.nodeIsNamed || f.Name == cli.AddrFlag })
-			ctx, stop := cli.UntilSignal(ctx, func(string) {})
-			defer stop()
 			return run(ctx, o, args[0], out.Stderr)
 		},
 	}

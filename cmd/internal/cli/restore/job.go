@@ -49,7 +49,8 @@ func run(ctx context.Context, o options, source string, stderr io.Writer) error 
 	}
 	j := &job{options: o, target: target, writable: map[int]bool{}, report: report{source: source, dryRun: o.dryRun, hasFilter: o.filter.isSet()}}
 	j.meter = progress.Start(stderr, "verifying", progress.Bytes)
-	stopWatching := j.acknowledgeSignal(ctx)
+	ctx, stop := cli.UntilSignal(ctx, func(line string) { j.meter.Printf("%s", line) }) // the last step of a large key can take many seconds more
+	defer stop()
 	if aof.Detect(source) {
 		err = j.replayLog(ctx, source)
 	} else {
@@ -60,7 +61,6 @@ func run(ctx context.Context, o options, source string, stderr io.Writer) error 
 		j.report.Counts = j.loader.Counts()
 		j.report.evicted = j.evictions.Problem(ctx)
 	}
-	stopWatching()
 	took := j.meter.Stop()
 	if err != nil && ctx.Err() != nil {
 		err = errInterrupted
@@ -76,20 +76,6 @@ func run(ctx context.Context, o options, source string, stderr io.Writer) error 
 		return cli.ExitPartial
 	}
 	return err
-}
-
-// acknowledgeSignal says so at once when ctx ends, because the last step of a large key can take many seconds more.
-func (j *job) acknowledgeSignal(ctx context.Context) (stop func()) {
-	said := make(chan struct{})
-	cancel := context.AfterFunc(ctx, func() {
-		defer close(said)
-		j.meter.Printf("Stopping after the writes under way. A second signal stops at once.")
-	})
-	return func() {
-		if !cancel() {
-			<-said
-		}
-	}
 }
 
 func (j *job) openLoader(ctx context.Context) (err error) {
