@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/datadriven"
+	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -175,4 +176,57 @@ func sentTo(k *copies) string {
 		return ""
 	}
 	return "to " + strings.Join(all, ", ") + "; "
+}
+
+// Whatever the nodes answer, and in whichever order, a write at W = 2 is acknowledged only once two owners of each group
+// have it, or all owners that have not failed. So no read of two working owners misses it (invariant: read your writes).
+func TestAcknowledgedWriteMeetsEveryRead(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		for range 50 {
+			checkOneWrite(t)
+		}
+	})
+}
+
+// checkOneWrite draws a write of node n0, and the answers to it.
+func checkOneWrite(t *rapid.T) {
+	groups := rapid.SampledFrom([][]uint64{{0b111}, {0b111, 0b1110}, {0b111, 0b1011}, {0b1110}, {0b1110, 0b11100}}).Draw(t, "groups")
+	owners, o, now := groups[0]|groups[len(groups)-1], newScripted(), time.Unix(0, 0)
+	k := copies{fallbacks: []string{"f1", "f2", "f3"}, expires: now.Add(wire.OpLifetime), tally: newTally(2, owners|bit(0))}
+	for pos := range bits.Len64(owners) {
+		name := fmt.Sprint("n", pos)
+		k.legs, k.hedgeDelays = append(k.legs, leg{node: name, owner: name}), append(k.hedgeDelays, time.Millisecond)
+	}
+	if owners&bit(0) == 0 {
+		k.legs[0].owner = ""
+	}
+	if k.tally.loose = true; len(groups) > 1 {
+		k.tally.groups = &[]ownerGroup{{2, 3, groups[0]}, {2, 3, groups[1]}}
+	}
+	working := owners &^ bit(0) // the writer has the write in memory
+	for k.start(now, o); k.result == pending && k.tally.waiting() != 0; k.decideResult() {
+		waiting := k.tally.waiting()
+		for range rapid.IntRange(0, bits.OnesCount64(waiting)-1).Draw(t, "nodes before the next to answer") {
+			waiting &= waiting - 1
+		}
+		pos := bits.TrailingZeros64(waiting)
+		switch rapid.SampledFrom([]string{"stores", "stores", "fails", "is overloaded", "is late"}).Draw(t, "answer") {
+		case "stores":
+			k.tally.recordAnswer(pos, true)
+		case "fails":
+			working &^= bit(pos)
+			k.recordFailure(pos, peer.ErrLost, now, o)
+		case "is overloaded":
+			k.recordFailure(pos, peer.ErrOverloaded, now, o)
+		case "is late":
+			now = now.Add(time.Second)
+			k.hedge(now, now.Add(time.Second), o)
+		}
+	}
+	for _, group := range groups {
+		stored := k.tally.succeeded
+		if k.result == quorumMet && bits.OnesCount64(group&stored) < 2 && group&working&^stored != 0 {
+			t.Fatalf("acknowledged by %b, although %b of the owners %b work", stored, group&working, group)
+		}
+	}
 }

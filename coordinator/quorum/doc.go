@@ -49,8 +49,8 @@
 //
 // A request uses the first N healthy nodes of a key's preference list, instead of the first N. If an
 // owner is silent or cannot store, the next fallback stores the cells as a hint for that owner. Each
-// node is asked once, so acknowledgements come from distinct nodes. Those of fallbacks count only if
-// the remaining owners are fewer than W: a busy owner is waited for. A pending owner is sent the
+// node is asked once, so acknowledgements come from distinct nodes. Those of fallbacks count only beside
+// those of all remaining owners: a busy owner is never given up. A pending owner is sent the
 // cells too, but has no vote. After W is reached, fallbacks still get hints in the background for
 // owners that fail. For a forwarded command, an owner is first tried through the command's origin.
 //
@@ -58,8 +58,8 @@
 // owner's copy, but only an owner can say that there is no cell.
 //
 // If no owner can be reached, the first reachable fallback runs the command as a stand-in. Its own
-// replica mints the dot, and holds the result until it is handed off (package antientropy). The
-// command sees the stand-in's hints, and those of the other nodes that it reaches.
+// replica mints the dot, and holds the result until it is handed off (package antientropy). Its copy
+// counts as a hint does. The command sees the stand-in's hints, and those of the other nodes that it reaches.
 //
 // # Large collections
 //

@@ -22,11 +22,11 @@ type ownerGroup struct {
 
 // jointVotes returns the votes of a set of voters, to be compared with t.need. The group that
 // is furthest from its quorum decides.
-func (t *tally) jointVotes(set uint64) int {
+func (t *tally) jointVotes(set uint64, loose bool) int {
 	least := len(*t.groups) * route.MaxNodesPerRequest
 	for _, g := range *t.groups {
 		n := bits.OnesCount64(set & (g.members | t.fallbacks))
-		if t.loose {
+		if loose {
 			// A copy outside the group makes up for an owner that is unreachable or has failed.
 			gone := g.width - bits.OnesCount64(g.members&^t.failed)
 			n += min(gone, bits.OnesCount64(set&^(g.members|t.fallbacks)))

@@ -26,10 +26,10 @@ type tally struct {
 
 	// groups is set while a slot changes owners: each group then needs a quorum (joint.go).
 	groups    *[]ownerGroup
-	fallbacks uint64 // fallbacks, which vote in every group
+	fallbacks uint64 // fallbacks and the stand-in, which vote in every group
 	loose     bool   // voters outside a group make up for its missing owners
-	// expected are the owners, or the stand-in, whose own copy of a write is still expected. Fallbacks vote only
-	// together with all of them, because a read may ask just those and the owners that were given up.
+	// expected are the owners, or the stand-in, whose own copy of a write is still expected. Other nodes make up for
+	// missing owners only together with all expected ones, because a read may ask just those and the missing ones.
 	expected uint64
 }
 
@@ -80,11 +80,12 @@ func (t *tally) acks() int { return t.votes(t.succeeded) }
 
 // votes returns how many votes a set of nodes has.
 func (t *tally) votes(set uint64) int {
-	if t.expected&^set != 0 {
+	lacksAnOwner := t.expected&^t.fallbacks&^set != 0
+	if lacksAnOwner {
 		set &^= t.fallbacks
 	}
 	if t.groups != nil {
-		return t.jointVotes(set & t.voters)
+		return t.jointVotes(set&t.voters, t.loose && !lacksAnOwner)
 	}
 	return bits.OnesCount64(set & t.voters)
 }

@@ -190,7 +190,7 @@ func (c *commit) commitAtLeaders(prepared []Prepared) {
 			defer c.Mu.Unlock()
 			for g := range c.groups {
 				if group := &c.groups[g]; group.legs[0].node == leader {
-					if group.tally.recordAnswer(0, err == nil); err != nil {
+					if group.tally.recordAnswer(0, err == nil); err != nil && !route.MayBeOverload(err) {
 						group.tally.expected &^= bit(0)
 					}
 					c.decideGroup(g)
