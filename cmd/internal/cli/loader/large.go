@@ -113,13 +113,14 @@ func (wr *writer) prepareBuilder(ctx context.Context, w *write) error {
 		w.builder = nil
 	}
 	tight, err := wr.lacksRoomToRename(ctx, w.spool)
-	if err != nil {
+	if err = cmp.Or(err, ctx.Err()); err != nil { // the link still works for stopGrace, but no value is to be replaced by a part
 		return err
 	}
 	w.builder = &builder{link: wr.link, name: temporaryName(w.slot), typ: datatype.OfRDB(w.spool.kind), spool: w.spool, now: wr.Now}
 	w.builder.report = func(state string) { wr.tally.reportLargeKey(w.Name, state) }
 	if tight {
 		w.builder.name, w.builder.inPlace = string(w.Name), &inPlace{replace: wr.opts.Replace}
+		wr.tally.warnOfLoadInPlace(w)
 	}
 	return nil
 }
@@ -249,6 +250,8 @@ func (b *builder) sendPieces(ctx context.Context) error {
 	for piece, err := range b.spool.pieces() {
 		switch {
 		case err != nil:
+		case ctx.Err() != nil && b.inPlace == nil: // a piece in flight would recreate the key after its removal
+			err = ctx.Err()
 		case skip > 0:
 			skip--
 			continue

@@ -107,6 +107,49 @@ func TestLargeKeyReportsItsProgress(t *testing.T) {
 	}
 }
 
+// A key counts as perhaps written only once all its pieces are, and the user is warned if it has its own name until then.
+func TestInterruptedLargeKey(t *testing.T) {
+	t.Parallel()
+	target := startTarget(t)
+	key := target.sample("HSET k a 1 b 2 c 3 d 4")
+	for _, c := range []struct {
+		at              string
+		inPlace, unsure bool
+	}{{"HSET", false, false}, {"HSET", true, false}, {"rename", false, true}} {
+		ctx, interrupt := context.WithCancel(t.Context())
+		warned := false
+		target.opts.Warnf = func(string, ...any) { warned = true }
+		w, r := &write{Key: key}, &relay{at: 1, command: c.at, what: replyLost, meanwhile: interrupt}
+		if err := target.write(ctx, r, w, c.inPlace, true); err == nil || w.unsure != c.unsure || warned != c.inPlace {
+			t.Errorf("%+v: %v; unsure: %v, warned: %v", c, err, w.unsure, warned)
+		}
+		interrupt()
+	}
+}
+
+// After an interruption, no key is begun under its own name, and no further piece goes to a temporary one.
+func TestInterruptionKeepsTheOldValue(t *testing.T) {
+	t.Parallel()
+	target := startTarget(t)
+	key := target.sample("HSET k a 1 b 2 c 3 d 4")
+	key.Name = []byte("old")
+	target.Set(t.Context(), "old", "v", 0)
+	for at, inPlace := range map[string]bool{"DCLUSTER": true, "restore": false} {
+		ctx, interrupt := context.WithCancel(t.Context())
+		r := &relay{refuses: func(c redcon.Command) bool {
+			if string(c.Args[0]) == at {
+				interrupt()
+			}
+			return false
+		}}
+		err := target.write(ctx, r, &write{Key: key}, inPlace, true)
+		if old, left := target.Get(t.Context(), "old").Val(), target.Keys(t.Context(), temporaryPrefix+"*").Val(); err == nil || old != "v" || len(left) > 0 {
+			t.Errorf("interrupted at %s: %v; the key is %q, beside %q", at, err, old, left)
+		}
+		interrupt()
+	}
+}
+
 func restoresPending(c redcon.Command) bool {
 	if string(c.Args[0]) != "restore" {
 		return false
@@ -197,9 +240,13 @@ func (n testTarget) has(key Key) bool {
 }
 
 // load writes a key through a relay, in pieces of one or two elements, and returns its failure.
-func (n testTarget) load(r *relay, key Key, inPlace, replace bool) (failure error) {
-	w := &write{Key: key, step: stepLarge, spool: newSpool(70), slot: ring.Slot(key.Name)}
-	v, _ := rdb.Parse(key.Payload, proto.MaxBulk)
+func (n testTarget) load(r *relay, key Key, inPlace, replace bool) error {
+	return n.write(n.t.Context(), r, &write{Key: key}, inPlace, replace)
+}
+
+func (n testTarget) write(ctx context.Context, r *relay, w *write, inPlace, replace bool) (failure error) {
+	w.step, w.spool, w.slot = stepLarge, newSpool(70), ring.Slot(w.Name)
+	v, _ := rdb.Parse(w.Payload, proto.MaxBulk)
 	if err := w.spool.add(v); err != nil {
 		return err
 	}
@@ -222,7 +269,7 @@ func (n testTarget) load(r *relay, key Key, inPlace, replace bool) (failure erro
 		Loader: &Loader{opts: opts, servers: &servers{dynaring: true}, tally: &tally{opts: opts}},
 		link:   &link{target: connect.Target{}.At(addr), addrs: []string{addr}},
 	}
-	if err := wr.writeAlone(n.t.Context(), w); err != nil {
+	if err := wr.writeAlone(ctx, w); err != nil {
 		failure = err
 	}
 	wr.link.disconnect()

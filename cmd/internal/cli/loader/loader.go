@@ -43,6 +43,7 @@ type Options struct {
 	OnKeys    func(n int) // n more keys are done, with whatever outcome
 	// OnLargeKey says how far a key is that takes many requests, as in "40% written". The last state of an attempt is "".
 	OnLargeKey func(key []byte, state string)
+	Warnf      func(format string, args ...any) // tells the user of a risk
 }
 
 // Key is a key with its value.

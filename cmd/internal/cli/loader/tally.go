@@ -3,6 +3,8 @@ package loader
 import (
 	"errors"
 	"sync"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
 )
 
 // outcome is what has become of a key that has not failed.
@@ -74,6 +76,15 @@ func (t *tally) countFailure(f Failure) {
 	}
 	if t.opts.OnKeys != nil && !f.Library {
 		t.opts.OnKeys(1)
+	}
+}
+
+func (t *tally) warnOfLoadInPlace(w *write) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.opts.Warnf != nil {
+		t.opts.Warnf("warning: the key %s in database %d is loaded under its own name, as the disks have no room to rename it. "+
+			"Clients see it grow, and an interruption deletes it, with any value that it replaces.", progress.Quote(w.Name), w.DB)
 	}
 }
 

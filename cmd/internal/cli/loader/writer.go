@@ -363,8 +363,9 @@ func (wr *writer) writeAlone(ctx context.Context, w *write) error {
 				return err
 			}
 		}
-		w.unsure = true
-		return store(ctx, w)
+		err = store(ctx, w)
+		w.unsure = w.unsure || w.step != stepLarge || w.builder != nil && w.builder.filled // else the key cannot have arrived
+		return err
 	})
 	switch {
 	case IsRefusal(err):

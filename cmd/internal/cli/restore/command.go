@@ -31,7 +31,8 @@ const help = `The cluster may have any size, and keeps serving. SOURCE is one of
 
 Keys that are equal are skipped, so an interrupted restore can be run again.
 The exit code is 0 if everything selected is restored, 3 if that came from a
-partial backup, and 1 otherwise.`
+partial backup, and 1 otherwise. Ctrl-C waits for the writes under way; another
+one, a second or more later, exits at once with 130.`
 
 var errNoSource = errors.New("name one file, folder, s3://BUCKET/PREFIX, or - for standard input: " +
 	"dynaring restore dump.rdb -a HOST:PORT")

@@ -88,6 +88,7 @@ func (j *job) openLoader(ctx context.Context) (err error) {
 		OnFailure:     j.nameFailure,
 		OnKeys:        func(n int) { j.meter.Add(int64(n)) },
 		OnLargeKey:    j.showLargeKey,
+		Warnf:         j.meter.Printf,
 	})
 	if err == nil && !j.loader.TargetIsDynaring() && !j.nodeIsNamed {
 		return fmt.Errorf("the server at the default address %s is not dynaring: name the target with -a HOST:PORT", j.target)

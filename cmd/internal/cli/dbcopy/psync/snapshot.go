@@ -67,7 +67,7 @@ func openLoader(ctx context.Context, j *job.Job, onKeys func(int)) (*loader.Load
 		return nil, err
 	}
 	return loader.Open(ctx, target.Target, loader.Options{
-		Replace: j.Replace, OnKeys: onKeys, OnFailure: j.Status.FailLoading, SkipFunctions: !j.CopiesLibraries(),
+		Replace: j.Replace, OnKeys: onKeys, OnFailure: j.Status.FailLoading, Warnf: j.Status.Notef, SkipFunctions: !j.CopiesLibraries(),
 		Selects: func(db int, name []byte) bool {
 			selected := j.Databases.Include(db) && !job.IsBookkeeping(name)
 			if !selected && onKeys != nil {

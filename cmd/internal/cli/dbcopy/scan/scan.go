@@ -72,7 +72,7 @@ func refuseEmptySource(ctx context.Context, source *keys.Reader) error {
 }
 
 func openCopier(ctx context.Context, j *job.Job, source, target *keys.Reader, replace bool) (*copier, error) {
-	l, err := loader.Open(ctx, target.Endpoint.Target, loader.Options{Replace: replace, OnFailure: j.Status.FailLoading})
+	l, err := loader.Open(ctx, target.Endpoint.Target, loader.Options{Replace: replace, OnFailure: j.Status.FailLoading, Warnf: j.Status.Notef})
 	if err != nil {
 		return nil, err
 	}
