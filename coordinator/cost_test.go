@@ -248,6 +248,9 @@ func TestCostFollowsRequest(t *testing.T) {
 func (g growth) excess(small, large effort) string {
 	var found []string
 	for kind := range small {
+		if testenv.Race && (kind == allocations || kind == bytesAllocated) {
+			continue
+		}
 		if large[kind] > g.factor*small[kind]+slack[kind] && (kind == allocations || !g.onlyAllocations) {
 			found = append(found, fmt.Sprintf("%s grow from %d to %d", effortNames[kind], small[kind], large[kind]))
 		}

@@ -16,7 +16,7 @@ import (
 // machine's load. The budgets are close to what is usual, so the best of several rounds counts.
 func TestAllocationsOfAWrite(t *testing.T) {
 	testenv.Long(t)
-	if raceEnabled {
+	if testenv.Race {
 		t.Skip("the race detector has pools drop what they are given")
 	}
 	const clients, pipelines, depth, keys = 8, 60, 16, 2000

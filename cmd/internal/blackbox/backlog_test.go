@@ -63,7 +63,7 @@ func (c *cluster) slotLeader(key string) *server {
 }
 
 // backlogLimit bounds the whole run of backlog.mjs.
-const backlogLimit = raceSlows * 20 * time.Minute
+const backlogLimit = testenv.Slowdown * 20 * time.Minute
 
 // backlogQueue is a running backlog.mjs.
 type backlogQueue struct {

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // floodSize is how many connections a stranger opens.
@@ -100,7 +102,7 @@ func (s *server) wantBounded(files, mebibytes int) {
 	s.t.Helper()
 	open, peak := s.openFiles(), s.peakMemory()
 	s.t.Logf("%s: %d open files, at most %d MiB", s.name, open, peak)
-	if open > files || peak > mebibytes && !raceEnabled {
+	if open > files || peak > mebibytes && !testenv.Race {
 		s.t.Errorf("%s: want at most %d files and %d MiB", s.name, files, mebibytes)
 	}
 }

@@ -37,7 +37,7 @@ func TestLibraries(t *testing.T) {
 	if len(table) == 0 {
 		t.Fatalf("no row matches %q", only)
 	}
-	if !testenv.IsLong() || raceEnabled {
+	if !testenv.IsLong() || testenv.Race {
 		table = slices.DeleteFunc(table, func(r *libraryRow) bool { return !r.inCI() })
 		drivers := buildDrivers(t, table)
 		(&trial{fleet: startNodeFleet(t, 3)}).run(table, drivers)

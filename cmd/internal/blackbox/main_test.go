@@ -50,7 +50,7 @@ func build(dir string) error {
 	}
 	root = filepath.Dir(strings.TrimSpace(string(mod)))
 	binary = filepath.Join(dir, "node-under-test")
-	return launch.Build(root, binary, "v0.0.0-blackbox", fmt.Sprint("-race=", raceEnabled))
+	return launch.Build(root, binary, "v0.0.0-blackbox", fmt.Sprint("-race=", testenv.Race))
 }
 
 // redisTools are the programs that come with Redis. What they print differs between versions.
@@ -90,7 +90,7 @@ func needHiredis(t *testing.T) string {
 
 const (
 	// waitTimeout bounds every wait for something that must happen.
-	waitTimeout = raceSlows * 60 * time.Second
+	waitTimeout = testenv.Slowdown * 60 * time.Second
 	// pollEvery and pollMost are the shortest and the longest pause between the checks of a wait.
 	pollEvery, pollMost = 20 * time.Millisecond, 300 * time.Millisecond
 )

@@ -72,7 +72,7 @@ func startChanges(t *testing.T, placement string) *changes {
 	c.fill(500)
 	c.load = newLoad(t, c.labCluster, changesLongest, (*worker).journal)
 	pause := 50 * time.Millisecond // of each worker: they are many
-	if raceEnabled {
+	if testenv.Race {
 		pause *= 6
 	}
 	for i := range c.nodes {
@@ -92,7 +92,7 @@ func startChanges(t *testing.T, placement string) *changes {
 // fastHandoverFlags returns flags that make slot handovers as fast as by default, unless -race slows the
 // nodes down.
 func fastHandoverFlags() []string {
-	if raceEnabled {
+	if testenv.Race {
 		return nil
 	}
 	return []string{"--timeout", "500ms"}

@@ -53,7 +53,7 @@ func TestSteadyUnderLoad(t *testing.T) {
 			var next atomic.Int64
 			var clients sync.WaitGroup
 			many, keys := steadyClients, k.keys
-			if raceEnabled {
+			if testenv.Race {
 				many, keys = many/steadyRace, keys/steadyRace
 			}
 			for i := range many {

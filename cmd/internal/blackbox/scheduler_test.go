@@ -31,9 +31,9 @@ const (
 // core of a slow machine. Under -race, nodes need several times as much CPU.
 func (c schedClass) most() int {
 	switch {
-	case c == alone, c == few && raceEnabled:
+	case c == alone, c == few && testenv.Race:
 		return 1
-	case c == few, raceEnabled:
+	case c == few, testenv.Race:
 		return runtime.NumCPU()
 	}
 	return 4 * runtime.NumCPU()

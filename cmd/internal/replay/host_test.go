@@ -18,7 +18,7 @@ var firstSeed = flag.Uint64("replay.seed", 1, "the first seed to try")
 // startHost builds the tests of a package and returns what runs them.
 func startHost(t *testing.T, pkg string) *host {
 	t.Helper()
-	if raceEnabled {
+	if testenv.Race {
 		t.Skip("-race slows the compiler down tenfold, and sees nothing of what it compiles")
 	}
 	testenv.Long(t) // it compiles everything for WebAssembly

@@ -273,7 +273,7 @@ func TestBank(t *testing.T) {
 // Transactions of several sites are whole in all of them in the end.
 func TestSitesBank(t *testing.T) {
 	seeds := []uint64{2, 1, 3}
-	if !testenv.IsLong() || raceEnabled {
+	if !testenv.IsLong() || testenv.Race {
 		seeds = seeds[:1]
 	}
 	runBankSeeds(t, func(seed uint64) Sites { return DrawSites(seed, 3) }, chosenSeeds(seeds))

@@ -78,7 +78,7 @@ func drawEvictionRun(seed uint64) evictionRun {
 // TestEvictionUnderFaults writes many times the bound under random faults, and checks the disks.
 func TestEvictionUnderFaults(t *testing.T) {
 	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9}
-	if !testenv.IsLong() || raceEnabled {
+	if !testenv.IsLong() || testenv.Race {
 		seeds = []uint64{3}
 	}
 	runEvictionSeeds(t, drawEvictionRun, chosenSeeds(seeds))

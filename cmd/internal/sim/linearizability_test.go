@@ -35,7 +35,7 @@ var healthyConditions = []struct {
 // Subtests are named seed=N/CONDITION/MIX. Odd seeds have three nodes, and even seeds five.
 func TestLinearizability(t *testing.T) {
 	testenv.Medium(t)
-	all := *simSeed != 0 || testenv.IsLong() && !raceEnabled
+	all := *simSeed != 0 || testenv.IsLong() && !testenv.Race
 	for _, seed := range chosenSeeds([]uint64{1, 2, 3, 4, 5, 6}) {
 		for _, condition := range healthyConditions {
 			if !all && seed != condition.seed {

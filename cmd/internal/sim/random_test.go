@@ -58,7 +58,7 @@ func simulate(t *testing.T, test func(*testing.T)) {
 func TestRandom(t *testing.T) {
 	seeds := fixedSeeds
 	switch {
-	case raceEnabled:
+	case testenv.Race:
 		seeds = seeds[:4]
 	case !testenv.IsLong():
 		seeds = shortSeeds
@@ -69,7 +69,7 @@ func TestRandom(t *testing.T) {
 // TestRandomSites is TestRandom with two or three sites, and faults of the link between them.
 func TestRandomSites(t *testing.T) {
 	seeds := []uint64{31, 23, 11, 20, 158, 33, 92, 98, 5056}
-	if !testenv.IsLong() || raceEnabled {
+	if !testenv.IsLong() || testenv.Race {
 		seeds = seeds[:2]
 	}
 	runSeeds(t, DrawWithSites, chosenSeeds(seeds))
@@ -78,7 +78,7 @@ func TestRandomSites(t *testing.T) {
 // TestRandomScripts is TestRandom and TestRandomSites, in turns, with most commands in scripts.
 func TestRandomScripts(t *testing.T) {
 	seeds := []uint64{2, 31, 17, 24, 59, 23, 47, 53, 37, 11}
-	if !testenv.IsLong() || raceEnabled {
+	if !testenv.IsLong() || testenv.Race {
 		seeds = seeds[:2]
 	}
 	runSeeds(t, func(seed uint64) Run {

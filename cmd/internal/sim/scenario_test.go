@@ -73,7 +73,7 @@ import (
 func TestScenario(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenario", func(t *testing.T, path string) {
 		name := filepath.Base(path)
-		if raceEnabled && slices.Contains(long, name) {
+		if testenv.Race && slices.Contains(long, name) {
 			t.Skip("it would take minutes under -race, and is run without")
 		}
 		applyLevel(t, path)
