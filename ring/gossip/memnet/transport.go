@@ -91,7 +91,11 @@ func (t *Transport) WriteTo(b []byte, addr string) (time.Time, error) {
 		if i > 0 { // the duplicate is late
 			delay += Between(l.rng, 0, maxDuplicateDelay)
 		}
-		time.AfterFunc(delay, func() { t.deliver(data, ip, port) })
+		if delay == 0 { // in a synctest bubble under the race detector, such a timer can crash Go 1.26
+			go t.deliver(data, ip, port)
+		} else {
+			time.AfterFunc(delay, func() { t.deliver(data, ip, port) })
+		}
 	}
 	return now, nil
 }
