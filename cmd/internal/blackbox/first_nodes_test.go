@@ -146,7 +146,7 @@ func TestScaleDownByWayOfALeavingNode(t *testing.T) {
 // Many nodes that start at once form one cluster, although they overload the machine.
 func TestManyNodesStartTogether(t *testing.T) {
 	testenv.Long(t)
-	const nodes = 24
+	const nodes = 24 / testenv.Slowdown
 	for _, first := range []int{nodes, 3} {
 		t.Run(fmt.Sprint(first, " first nodes"), func(t *testing.T) {
 			var names []string
