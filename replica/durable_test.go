@@ -254,27 +254,30 @@ func TestDiskFull(t *testing.T) {
 func TestFailedSync(t *testing.T) {
 	for _, mode := range []storage.Durability{storage.Always, storage.One} {
 		t.Run(mode.String(), func(t *testing.T) {
-			fs := &faultyFS{FS: vfs.NewMem()}
-			fs.free.Store(1 << 30)
-			fatal := make(chan error, 1)
-			g := startRig(t, storage.Options{FS: fs, Durability: mode, OnFatal: func(err error) { fatal <- err }}, Options{})
-			if _, err := g.update(put(keyOf(1), "before")); err != nil {
-				t.Fatal(err)
-			}
-			broken := func() error { return errors.New("broken disk") }
-			fs.syncs.Store(&broken)
-			if _, err := g.update(put(keyOf(2), "lost")); !errors.Is(err, storage.ErrFailed) || errors.Is(err, errNotApplied) {
-				t.Errorf("a failed sync answers %v", err)
-			}
-			<-fatal
-			if _, err := g.update(put(keyOf(3), "later")); !errors.Is(err, storage.ErrFailed) {
-				t.Errorf("after a failed sync: %v", err)
-			}
-			if _, err := g.update(Update{Key: keyOf(1), Operation: idle}); mode == storage.Always && !errors.Is(err, storage.ErrFailed) {
-				t.Errorf("nothing was written after a failed sync: %v", err)
-			}
-			g.halt()
-			_ = g.store.Close()
+			synctest.Test(t, func(t *testing.T) {
+				fs := &faultyFS{FS: vfs.NewMem()}
+				fs.free.Store(1 << 30)
+				fatal := make(chan error, 1)
+				g := startRig(t, storage.Options{FS: fs, Durability: mode, OnFatal: func(err error) { fatal <- err }}, Options{})
+				if _, err := g.update(put(keyOf(1), "before")); err != nil {
+					t.Fatal(err)
+				}
+				synctest.Wait() // for the store's background sync, which must not be the one that fails
+				broken := func() error { return errors.New("broken disk") }
+				fs.syncs.Store(&broken)
+				if _, err := g.update(put(keyOf(2), "lost")); !errors.Is(err, storage.ErrFailed) || errors.Is(err, errNotApplied) {
+					t.Errorf("a failed sync answers %v", err)
+				}
+				<-fatal
+				if _, err := g.update(put(keyOf(3), "later")); !errors.Is(err, storage.ErrFailed) {
+					t.Errorf("after a failed sync: %v", err)
+				}
+				if _, err := g.update(Update{Key: keyOf(1), Operation: idle}); mode == storage.Always && !errors.Is(err, storage.ErrFailed) {
+					t.Errorf("nothing was written after a failed sync: %v", err)
+				}
+				g.halt()
+				_ = g.store.Close()
+			})
 		})
 	}
 }
