@@ -11,11 +11,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/dynaring/dynaring/storage/rowkey"
 )
@@ -381,6 +383,38 @@ func TestRunInBubble(t *testing.T) {
 		cancel()
 		run.Wait()
 		closeStore(t, s)
+	})
+}
+
+// A Sync that meets another one, as SAVE may meet that of Run, must not return before the disk has the batch.
+func TestConcurrentSyncs(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewCrashableMem()
+		var slow atomic.Bool
+		s := opened(t, small(errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpFileSyncData && slow.Load() {
+				time.Sleep(time.Second)
+			}
+			return nil
+		}))))
+		put(t, s, "key", "value", false)
+		slow.Store(true)
+		first := make(chan error, 1)
+		go func() { first <- s.Sync() }()
+		synctest.Wait()
+
+		err := s.Sync()
+		crashed := disk.CrashClone(vfs.CrashCloneCfg{})
+		if err := errors.Join(err, <-first); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		if err := s.Sync(); err != nil || time.Since(began) > 0 {
+			t.Errorf("with nothing to sync: %v after %v", err, time.Since(began))
+		}
+		slow.Store(false)
+		want(t, opened(t, small(crashed)), "key", "value")
 	})
 }
 
