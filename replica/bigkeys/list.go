@@ -2,6 +2,7 @@ package bigkeys
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,8 @@ const (
 	MaxKeys = 128
 	// capacity is how many keys the list holds, so that a few deletions need no scan.
 	capacity = 2 * MaxKeys
+	// keptKeys is how many of them an eviction leaves.
+	keptKeys = capacity * 3 / 4
 	// startFloor is the floor before the first scan, in bytes. Until somebody asks for the list,
 	// smaller writes cost two comparisons.
 	startFloor = 16 << 10
@@ -125,16 +128,15 @@ func (l *list) updateEntry(e *entry, row []byte, cell *version.Cell, now int64) 
 	}
 }
 
-// evictSmallest removes the smallest key, and raises the floor to its size. l.mu is held.
+// evictSmallest removes the smallest keys, and raises the floor to their size. It removes many at once, because
+// among keys that grow alike nearly every write would otherwise search the list. l.mu is held.
 func (l *list) evictSmallest() {
-	var smallest *entry
-	for _, e := range l.mu.entries {
-		if !e.reserved && (smallest == nil || Compare(e.Key, smallest.Key) > 0) {
-			smallest = e
-		}
+	sized := slices.DeleteFunc(slices.Collect(maps.Values(l.mu.entries)), func(e *entry) bool { return e.reserved })
+	slices.SortFunc(sized, func(a, b *entry) int { return Compare(b.Key, a.Key) })
+	for _, e := range sized[:max(len(sized)-keptKeys, 0)] {
+		l.removeEntry(e)
+		l.floor.Store(int64(e.Bytes))
 	}
-	l.removeEntry(smallest)
-	l.floor.Store(int64(smallest.Bytes))
 }
 
 // addFound adds a key that a scan has found. The scan's cell may be out of date, so read fetches the
