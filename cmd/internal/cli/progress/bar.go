@@ -55,8 +55,9 @@ func startBar(w io.Writer, read func() reading) *bar {
 }
 
 func (b *bar) Write(line []byte) (int, error) {
-	if n, err := b.container.Write(line); err == nil {
-		return n, nil
+	// The terminal's echo of Ctrl-C may have moved the cursor.
+	if _, err := b.container.Write(append([]byte("\r"), line...)); err == nil {
+		return len(line), nil
 	}
 	return b.w.Write(line) // the bar is gone
 }

@@ -70,7 +70,7 @@ func (m *Meter) SetStatus(text string) {
 }
 
 // SetStep describes a long step that the count does not show, such as one large key. Until it is "" again, it replaces
-// the rate and the time left, which would mislead.
+// the percentage, the rate and the time left, which would mislead. The elapsed time then shows that nothing hangs.
 func (m *Meter) SetStep(text string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -94,6 +94,6 @@ func (m *Meter) read() reading {
 	p, done := &m.phase, m.done.Load()
 	return reading{
 		title: p.title, status: p.status, step: p.step, unit: p.unit,
-		done: done, total: m.total.Load(), rate: p.rate.update(time.Now(), done),
+		done: done, total: m.total.Load(), rate: p.rate.update(time.Now(), done), elapsed: time.Since(m.started),
 	}
 }

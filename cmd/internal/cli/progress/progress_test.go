@@ -41,7 +41,7 @@ func TestPlainLines(t *testing.T) {
 copying: 50%, 10,000 keys, 1,000 keys/s, 10s left, lag 3ms
 skipped \x1b[2J\n
 copying: 99%, 25,000 keys, 2,000 keys/s, lag 3ms
-copying: 99%, 25,000 keys, 40% written
+copying: 25,000 keys, 20s elapsed, 40% written
 verifying: 0%, 0 B, 0 B/s
 `
 		if out.String() != want {

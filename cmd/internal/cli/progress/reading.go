@@ -27,6 +27,7 @@ type reading struct {
 	unit                Unit
 	done, total         int64
 	rate                float64 // per second
+	elapsed             time.Duration
 }
 
 // percent stays below 100, because the total may be an estimate: only the summary says that all
@@ -40,12 +41,12 @@ func (r reading) percent() int64 {
 
 // figures returns a text such as "40%, 4,000 keys, 1,000 keys/s, 6s left".
 func (r reading) figures() string {
+	if r.step != "" {
+		return fmt.Sprintf("%s, %v elapsed, %s", r.unit.format(r.done), r.elapsed.Round(time.Second), r.step)
+	}
 	var parts []string
 	if r.total > 0 {
 		parts = append(parts, fmt.Sprintf("%d%%", r.percent()))
-	}
-	if r.step != "" {
-		return strings.Join(append(parts, r.unit.format(r.done), r.step), ", ")
 	}
 	parts = append(parts, r.unit.format(r.done), r.unit.format(int64(r.rate))+"/s")
 	if r.total > r.done && r.rate >= 1 {
