@@ -88,7 +88,7 @@ func (a *Admin) syncStore() error {
 	return nil
 }
 
-// syncWrites makes sure that all writes are on disk, and answers with a text if that succeeds. It
+// syncWrites makes sure that this node's writes are on disk, and answers with a text if that succeeds. It
 // does not take long: acknowledged writes are there already, unless --durability allows a delay.
 func (a *Admin) syncWrites(text proto.Simple) any {
 	a.syncs.warned.Do(func() {

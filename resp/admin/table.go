@@ -44,7 +44,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Name: "save", Group: "server", Since: "1.0.0", Arity: 1,
 				Flags:   "admin noscript no_async_loading no_multi",
 				Summary: "Sync this node's writes to disk", Cost: spec.Local,
-				Differs: "writes a snapshot only with --save-to: the data is on disk already, or within a second with --durability interval",
+				Differs: "writes a snapshot only with --save-to, and else syncs the disk of this node alone: the data is on disk already, or within a second with --durability interval",
 			},
 			Run: a.saveNow,
 		},
