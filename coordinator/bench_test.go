@@ -24,6 +24,7 @@ type agreeable struct{ same []byte }
 
 func (agreeable) Up(string) bool                   { return true }
 func (agreeable) MayBePaused(string) bool          { return false }
+func (agreeable) IsReconnecting() bool             { return false }
 func (agreeable) ContactEpoch() int64              { return 0 }
 func (agreeable) Presence(string) peer.Presence    { return peer.Running }
 func (agreeable) Speaks(string, peer.Version) bool { return true }

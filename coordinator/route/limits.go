@@ -118,6 +118,15 @@ func (rt *Router) IsReconnectingTo(node string) bool {
 	return time.Now().UnixNano()-rt.isolatedAt.Load() < int64(wire.MaxBusy) && rt.peers.MayBePaused(node)
 }
 
+// AwaitOwners delays a sloppy quorum of need while this node is reconnecting. The first nodes that it reaches would
+// otherwise stand in for healthy owners (invariant: read your writes).
+func (rt *Router) AwaitOwners(p *ring.Preference, need int) {
+	for rt.CountReachable(need, p.Owners) < need && rt.CountReachable(need, p.Owners, p.HintHolders()) >= need &&
+		(rt.peers.IsReconnecting() || slices.ContainsFunc(p.Owners, rt.IsReconnectingTo)) {
+		time.Sleep(PollInterval)
+	}
+}
+
 // AwaitReachable waits until need of a slot's owners and hintHolders can be reached. It waits for as long as an owner
 // may only be paused. Otherwise it waits for ReconnectGrace, and not at all once the shortage has lasted for LongOutage.
 func (rt *Router) AwaitReachable(ctx context.Context, p *ring.Preference, hintHolders func(*ring.Preference) []string, need int) {
@@ -126,6 +135,7 @@ func (rt *Router) AwaitReachable(ctx context.Context, p *ring.Preference, hintHo
 			if rt.shortSince.Load() != 0 {
 				rt.shortSince.Store(0)
 			}
+			rt.AwaitOwners(p, need)
 			return
 		}
 		now := time.Now()

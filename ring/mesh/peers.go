@@ -46,6 +46,12 @@ func (l *Peers) Connection(name string, v peer.Version) int64 {
 	return 0
 }
 
+// IsReconnecting is [peer.Peers.IsReconnecting].
+func (l *Peers) IsReconnecting() bool {
+	p := l.now.Load()
+	return p != nil && p.IsReconnecting()
+}
+
 // ContactEpoch is [peer.Peers.ContactEpoch].
 func (l *Peers) ContactEpoch() int64 {
 	if p := l.now.Load(); p != nil {

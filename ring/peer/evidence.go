@@ -36,10 +36,20 @@ func (l *link) noteReply(kind uint8, took int64) {
 }
 
 // contact is the current period in which this node has heard from some peer at least once in each SuspectAfter.
-type contact struct{ since, last atomic.Int64 }
+type contact struct {
+	since, last atomic.Int64
+	// reconnectUntil is when [Peers.IsReconnecting] ends.
+	reconnectUntil atomic.Int64
+}
+
+// reconnectTime is how long a node's other connections may take to follow the first that returns.
+const reconnectTime = time.Second
 
 func (c *contact) noteArrival(at int64) {
 	gap := at - c.last.Load()
+	if gap >= int64(MaxHiccup) {
+		c.reconnectUntil.Store(at + int64(reconnectTime))
+	}
 	if gap >= int64(SuspectAfter) {
 		c.since.Store(at)
 	}
@@ -57,6 +67,10 @@ func (p *Peers) ContactEpoch() int64 {
 	}
 	return p.contact.since.Load()
 }
+
+// IsReconnecting reports whether this node has just returned from a pause or an isolation that was longer than a hiccup.
+// Its connections are then replaced one by one, so a peer that is not up may well be healthy.
+func (p *Peers) IsReconnecting() bool { return p.now() < p.contact.reconnectUntil.Load() }
 
 // InContactFor returns for how long the [Peers.ContactEpoch] has lasted; 0 while this node hears from nobody.
 func (p *Peers) InContactFor() time.Duration {

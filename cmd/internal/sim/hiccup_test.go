@@ -125,7 +125,7 @@ func TestBypassedLeaderGivesNoNumberTwice(t *testing.T) {
 // reads ask the two other owners. So its last writes must have waited for the third (invariant: read your writes).
 func TestWriteWaitsForTheLastHealthyOwner(t *testing.T) {
 	inSite(t, 5, nil, func(s *siteRun) {
-		owners := regexp.MustCompile(`eu\d`).FindAllString(s.do("eu1", "DEXPLAIN {k}"), 3)
+		owners, _ := s.ownersAndFallbacks("{k}")
 		hung, leader, healthy := owners[0], owners[1], owners[2]
 		s.Net.SetDelay(leader, healthy, 130*time.Millisecond, 130*time.Millisecond)
 		s.Net.SetDelay(leader, hung, 130*time.Millisecond, 130*time.Millisecond)
