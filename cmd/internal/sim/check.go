@@ -124,7 +124,7 @@ func (c *checker) checkKey(ops []*Op) {
 			c.checkNotRevived(r, siblings)
 			if r.Kind == DGet {
 				c.checkRegister(r, siblings)
-			} else if c.Latest && !slices.ContainsFunc(ops, isSibling) {
+			} else if c.Latest && !slices.ContainsFunc(ops, writesSibling) {
 				c.checkPlainRead(r, ops, writers)
 			}
 		case r.Kind == Del && r.Number == 0 && c.Latest:
@@ -149,9 +149,8 @@ func mixed(ops []*Op) bool {
 
 // checkErrors checks that the workload gets only errors that faults explain.
 func (c *checker) checkErrors(ops []*Op) {
-	kinds := kindsOf(ops)
 	for _, o := range ops {
-		if o.wrongType() && len(kinds) == 1 || strings.HasPrefix(o.Err, unexpected) || strings.HasPrefix(o.Err, "BADCONTEXT") ||
+		if o.wrongType() && !mayMeetOtherType(o, ops) || strings.HasPrefix(o.Err, unexpected) || strings.HasPrefix(o.Err, "BADCONTEXT") ||
 			strings.HasPrefix(o.Err, "ERR") && !slices.ContainsFunc(explained, func(s string) bool { return strings.Contains(o.Err, s) }) {
 			c.report("an error that nothing explains", o)
 		}
@@ -162,8 +161,8 @@ func (c *checker) checkErrors(ops []*Op) {
 // sibling limit.
 var explained = []string{"shutting down", "nothing was stored", "data directory failed", "too many siblings"}
 
-func isIncr(o *Op) bool    { return o.Kind == Incr }
-func isSibling(o *Op) bool { return o.Kind >= DGet }
+func isIncr(o *Op) bool        { return o.Kind == Incr }
+func writesSibling(o *Op) bool { return o.Kind == DPut || o.Kind == DDel }
 
 // writers maps each value to the operation that wrote it.
 func (c *checker) writers(ops []*Op) map[string]*Op {
@@ -213,6 +212,11 @@ func (c *checker) checkPlainRead(r *Op, ops []*Op, writers map[string]*Op) {
 			return
 		}
 	}
+	if len(r.Values) == 0 && slices.ContainsFunc(ops, func(o *Op) bool {
+		return o != r && o.Start < r.End && c.deletesExpired(o, ops) && c.superseded(o, r, ops) == nil
+	}) {
+		return
+	}
 	c.report("an acknowledged write is not what a later read answers, nor anything newer", newer, r)
 }
 
@@ -225,6 +229,14 @@ func (c *checker) erases(o, r *Op) bool {
 		return true
 	}
 	return o.Kind == Set && o.TTL > 0 && o.Start+o.TTL <= r.End+c.Drift
+}
+
+// deletesExpired reports whether a DEL may have met an expired value. It then answers 0, and yet writes a tombstone,
+// which wins against the earlier writes that it has missed.
+func (c *checker) deletesExpired(o *Op, ops []*Op) bool {
+	return o.Kind == Del && o.Outcome == Acked && slices.ContainsFunc(ops, func(s *Op) bool {
+		return s.Kind == Set && c.erases(s, o) && c.superseded(s, o, ops) == nil
+	})
 }
 
 // superseded returns an acknowledged write that r must have seen and that

@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/dynaring/dynaring/storage/version"
 )
 
 // collection is the history of a key that is a hash, a set or a list at least some of the time.
@@ -46,14 +44,12 @@ func (c *checker) ends(o *Op) time.Duration {
 	return o.TTL - c.clockSlack()
 }
 
-// kindsOf returns the data types that a key was used as.
-func kindsOf(ops []*Op) (kinds []version.Kind) {
-	for _, o := range ops {
-		if k := o.Kind.of(); o.Kind != Del && o.Kind != ExpireAt && !slices.Contains(kinds, k) {
-			kinds = append(kinds, k)
-		}
-	}
-	return kinds
+// mayMeetOtherType reports whether a write may have given the key another type than o needs.
+func mayMeetOtherType(o *Op, ops []*Op) bool {
+	return slices.ContainsFunc(ops, func(w *Op) bool {
+		creates := w.wrote() && w.Kind != Del && w.Kind != ExpireAt || w.isStreamed() // a consumer's MKSTREAM is not recorded
+		return creates && w.Start < o.End && w.of() != o.of()
+	})
 }
 
 // checkCollection checks the invariants for each field separately.

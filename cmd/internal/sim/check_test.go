@@ -16,7 +16,7 @@ import (
 // TestCheck judges histories that are written down in testdata/check. A line
 // is one operation, times in ms:
 //
-//	START-END KIND KEY [FIELD] [VALUE] [PX MS] [given DOTS] [R=n] [W=n] -> ok|failed|uncertain [VALUE…] [DOTS]
+//	START-END KIND KEY [FIELD] [VALUE] [PX MS] [given DOTS] [R=n] [W=n] -> ok|failed|uncertain|WRONGTYPE [VALUE…] [DOTS]
 //
 // where DOTS is {a:2,4-4 b:1} as Op.String prints it, without spaces: a:2,4-4;b:1.
 func TestCheck(t *testing.T) {
@@ -137,6 +137,9 @@ func parseOp(line string) (*Op, error) {
 		if name == words[0] {
 			o.Outcome = Outcome(i)
 		}
+	}
+	if told == "WRONGTYPE" {
+		o.Outcome, o.Err = Failed, "WRONGTYPE of the key"
 	}
 	for _, w := range words[1:] {
 		switch {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"testing/cryptotest"
@@ -164,9 +165,21 @@ func randomRun(t *testing.T, r Run) map[string]int {
 		saveLog(t, log, res)
 	}
 	if len(res.Broken) > 0 {
-		t.Errorf("%s\n%s\nfaults:\n%s", replayHint(r), strings.Join(dropSimilar(res.Broken), "\n"), lines(res.Steps))
+		t.Errorf("%s\n%s\nfaults:\n%s\nthe last writes before the first violation:\n%s",
+			replayHint(r), strings.Join(dropSimilar(res.Broken), "\n"), lines(res.Steps), lines(writesBefore(res.Broken[0], res.Ops)))
 	}
 	return res.Changes
+}
+
+// writesBefore returns the last writes to a violation's key. The same seed may never give that history again.
+func writesBefore(violation string, ops []*Op) []*Op {
+	for _, last := range slices.Backward(ops) {
+		if strings.Contains(violation, last.String()) {
+			writes := slices.DeleteFunc(byKey(ops)[last.Key], func(o *Op) bool { return o.Kind.reads() || o.Start > last.End })
+			return writes[max(0, len(writes)-12):]
+		}
+	}
+	return nil
 }
 
 // replayHint says how to repeat the run of a seed. Natively, goroutines interleave in any order.

@@ -270,6 +270,20 @@ func TestSitesSuspension(t *testing.T) {
 	})
 }
 
+// A DEL that finds only an expired value still deletes. The sites merge to what the order SET, DEL gives.
+func TestSitesDeleteOfAnExpiredKey(t *testing.T) {
+	inTwoSites(t, nil, func(s *siteRun) {
+		s.want("eu1", "SET k old PX 500", "OK")
+		s.await("us1", "GET k", "old")
+		s.cut("us")
+		s.want("eu1", "SET k new", "OK")
+		time.Sleep(600 * time.Millisecond)
+		s.want("us1", "DEL k", "(integer) 0")
+		s.Net.Heal()
+		s.await("eu1", "EXISTS k", "(integer) 0")
+	})
+}
+
 // An owner that lacks a part of a large collection gets it soon, although nothing tells it to compare.
 func TestSitesRepairAnOwnerThatDoesNotAsk(t *testing.T) {
 	inTwoSites(t, nil, func(s *siteRun) {
