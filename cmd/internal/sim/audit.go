@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -34,21 +35,20 @@ func Audit(rules Rules, disks Holdings, ops []*Op, now int64) []string {
 }
 
 // converged checks that the owners of a key in all sites hold the same cell, and that no other node
-// holds the key. A dead cell may be in the middle of collection: then only some owners still hold it.
+// holds the key.
 func (c *checker) converged(disks Holdings, now int64) {
 	r, err := disks.Ring()
 	if err != nil {
 		c.report(err.Error())
 		return
 	}
-	merged := disks.Merged()
-	for _, key := range sortedKeys(merged) {
-		held := make(map[uint64]bool) // digests; 0: nothing
+	for _, key := range sortedKeys(disks.Merged()) {
+		held := make(map[uint64]*version.Cell) // by digest
 		for _, node := range (ring.Scope{Sites: r.Sites()}).Owners(ring.Slot([]byte(key))) {
-			held[disks[node].Cells[key].Digest()] = true
+			cell := disks[node].Cells[key]
+			held[cell.Digest()] = cell
 		}
-		collecting := len(held) == 2 && held[0] && dead(merged[key], now)
-		if len(held) > 1 && !collecting {
+		if len(held) > 1 && !isBeingCollected(slices.Collect(maps.Values(held)), now) {
 			c.report(fmt.Sprintf("the owners of %s differ:\n    %s", key, strings.Join(disks.describe(r, key), "\n    ")))
 		}
 	}
@@ -65,6 +65,13 @@ func (c *checker) converged(disks Holdings, now int64) {
 			c.report(fmt.Sprintf("%s has %s, of which it is not an owner: %s", node, key, describeCell(cell)))
 		}
 	})
+}
+
+// isBeingCollected reports whether a key's distinct copies are exactly its states before and after tombstone
+// collection. The owners collect one by one, so the nodes can stop in between.
+func isBeingCollected(copies []*version.Cell, now int64) bool {
+	leaves := func(was, is *version.Cell) bool { return was.WithoutDead(now).Digest() == is.Digest() }
+	return len(copies) == 2 && (leaves(copies[0], copies[1]) || leaves(copies[1], copies[0]))
 }
 
 // isFreed reports whether [version.Cell.FreeValues] has reached this copy of a version.

@@ -37,6 +37,7 @@ func TestAudit(t *testing.T) {
 		session.Do(put)
 		session.Do(&Op{Kind: DPut, Key: "dead", Value: "v"})
 		session.Do(&Op{Kind: DDel, Key: "dead", Given: &h.Ops()[1].Got})
+		session.Do(&Op{Kind: HIncr, Key: "{k}", Field: "f", By: 1}, &Op{Kind: HIncr, Key: "{k}", Field: "g", By: 1})
 		session.Close()
 		time.Sleep(settle)
 		disks, err := c.stopAndRead()
@@ -61,6 +62,16 @@ func judge(t *testing.T, disks Holdings, ops []*Op) {
 	old := version.NewCell([]version.Version{{Dot: vclock.Dot{Actor: vclock.Actor{ID: 7}, Counter: 1}, Time: 1, Value: []byte("old")}}, nil)
 	deleted := disks[r.Lookup(ring.Slot([]byte("dead"))).Owners[0]].Cells["dead"]
 	gone := version.NewCell([]version.Version{{Dot: *firstDot(ops, DPut, "dead"), Time: 1, Value: []byte("v")}}, nil)
+	hash, _, _, err := disks[owners[0]].Cells["{k}"].Edit( // to remove another actor's counter leaves a tombstone
+		version.Mint{Actor: vclock.Actor{ID: 7}}, version.Edit{Kind: version.Hash, Changes: []version.FieldChange{{Name: []byte("g")}}})
+	succeed(t, err)
+	for _, owner := range owners {
+		disks[owner].Cells["{k}"] = hash
+	}
+	collected := hash.WithoutDead(time.Now().UnixMilli())
+	if collected.Digest() == hash.Digest() {
+		t.Fatal("the hash has no dead field: ", describeCell(hash))
+	}
 	for name, tc := range map[string]struct {
 		change func(h Holdings)
 		want   string
@@ -75,6 +86,8 @@ func judge(t *testing.T, disks Holdings, ops []*Op) {
 		"wrong leaves":      {func(h Holdings) { h[other].Wrong = []string{"slot 7"} }, "keeps wrong leaves"},
 		"half collected":    {func(h Holdings) { delete(h[r.Lookup(ring.Slot([]byte("dead"))).Owners[1]].Cells, "dead") }, ""},
 		"collected":         {func(h Holdings) { every(h, func(c Cells) { delete(c, "dead") }) }, ""},
+		"a field collected": {func(h Holdings) { h[owners[0]].Cells["{k}"] = collected }, ""},
+		"a live field too":  {func(h Holdings) { delete(h[owners[0]].Cells, "{k}") }, "the owners of {k} differ"},
 		"a deleted value":   {func(h Holdings) { every(h, func(c Cells) { c["dead"] = gone }) }, "which an acknowledged write has replaced"},
 		"a tombstone alone": {func(h Holdings) { delete(h[owners[0]].Cells, "k"); h[owners[0]].Cells["k"] = deleted }, "the owners of k differ"},
 	} {
