@@ -10,7 +10,7 @@ import (
 )
 
 // The model is a cluster whose messages are lost, repeated and reordered, and whose nodes crash,
-// lose their state, join and are removed. Each node sees the membership with a delay of its own.
+// lose their state, join, leave and are removed. Each node sees the membership with a delay of its own.
 // A change appends its number to the data, so the data tell the order of all changes.
 
 type modelNode struct {
@@ -38,6 +38,7 @@ type model struct {
 	rand    *rand.Rand
 	nodes   map[uint64]*modelNode
 	views   [][]uint64
+	leaving []uint64
 	network []message
 
 	chosen  map[uint64]Value // by version
@@ -64,7 +65,7 @@ func (m *model) pickNode() *modelNode { return m.nodes[m.members()[m.rand.IntN(l
 
 func (m *model) membership(n *modelNode) Membership {
 	seen := m.views[:n.view+1]
-	return Membership{Members: m.views[n.view], Joined: func(actor uint64) bool {
+	return Membership{Members: m.views[n.view], Leaving: m.leaving, Joined: func(actor uint64) bool {
 		return slices.ContainsFunc(seen, func(view []uint64) bool { return slices.Contains(view, actor) })
 	}}
 }
@@ -82,12 +83,12 @@ func (m *model) changeMembers(gone uint64, add bool) {
 }
 
 // mayLose reports whether the register must survive the loss of a node's state. It must if
-// another node knows the latest value, and if no proposal that may be chosen goes with the node.
+// a node that stays knows the latest value, and if no proposal that may be chosen goes with the node.
 // So any number of nodes may be lost, one after the other, without a round in between.
 func (m *model) mayLose(lost *modelNode) bool {
 	knows, holds := false, map[Stamp]bool{}
 	for _, n := range m.nodes {
-		if n != lost {
+		if n != lost && !slices.Contains(m.leaving, n.actor) {
 			knows = knows || n.acceptor.Chosen.Stamp() == m.latest.Stamp()
 			holds[n.acceptor.Proposal.Stamp()] = true
 		}
@@ -218,6 +219,13 @@ func (m *model) step() {
 		m.beginRound(n, dice%4 > 0)
 	case dice < 365:
 		m.broadcast(n, nil, n.acceptor.NewRequest(Learn))
+	case dice < 367 && m.mayLose(n):
+		m.leaving = append(m.leaving, n.actor)
+		m.informAll()
+	case dice == 367:
+		for _, actor := range m.leaving { // whatever they hold by now
+			m.changeMembers(actor, false)
+		}
 	case dice < 385:
 		n.view = min(n.view+1, len(m.views)-1)
 	case dice < 388:
@@ -229,11 +237,16 @@ func (m *model) step() {
 	case dice < 399 && m.mayLose(n):
 		m.changeMembers(n.actor, dice%2 == 0)
 	case dice == 399 && m.mayLose(n):
-		for _, other := range m.nodes { // else "all members" might be just the one that has forgotten
-			other.view, other.round = len(m.views)-1, nil
-		}
+		m.informAll() // else "all members" might be just the one that has forgotten
 		n.rows[headRow] = []byte("damaged")
 		m.restart(n)
+	}
+}
+
+// informAll gives all nodes the latest membership, and ends the rounds that go by an older one.
+func (m *model) informAll() {
+	for _, n := range m.nodes {
+		n.view, n.round = len(m.views)-1, nil
 	}
 }
 

@@ -5,6 +5,7 @@ import "slices"
 // Membership is a proposer's view of the cluster. It may be out of date.
 type Membership struct {
 	Members []uint64 // actors, sorted
+	Leaving []uint64 // the members that may be removed at any moment, all at once
 	// Joined reports whether an actor has ever been a member. One that has, and is not in
 	// Members, is gone for good: it was removed, or its node has lost its disk.
 	Joined func(actor uint64) bool
@@ -15,11 +16,12 @@ type Membership struct {
 // They have to be a majority of the voters, so that any two quorums intersect, and a majority of
 // the members, so that the next voters hold the value. All members together are a quorum too:
 // they include every voter that is left. That is the only quorum for the first version, and once
-// half of the voters are gone for good.
+// half of the voters are gone for good. To intersect it, a majority has to include a member that stays.
 //
 // answered has the actors, each with whether its vote counts in a majority.
 func (m Membership) IsQuorum(voters []uint64, answered map[uint64]bool) bool {
-	if isMajority(voters, answered) && isMajority(m.Members, answered) {
+	votesAndStays := func(actor uint64) bool { return answered[actor] && !slices.Contains(m.Leaving, actor) }
+	if isMajority(voters, answered) && isMajority(m.Members, answered) && slices.ContainsFunc(m.Members, votesAndStays) {
 		return true
 	}
 	for _, actor := range m.Members {

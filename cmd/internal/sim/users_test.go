@@ -33,6 +33,21 @@ func TestRandomUsers(t *testing.T) {
 	}
 }
 
+// A site that leaves may have a majority of the members. No change must leave with it (invariant: revocations last).
+func TestLeavingSiteChangesNoUsersAlone(t *testing.T) {
+	inSite(t, 2, nil, func(s *siteRun) {
+		s.addSite("us", 3)
+		s.await("us1", "ACL SETUSER alice on", "OK")
+		s.await("eu1", "DCLUSTER SITE REMOVE us", "Site us")
+		s.await("us1", "SET k v", "-READONLY")
+		s.cut("us")
+		time.Sleep(time.Second)
+		s.want("us1", "ACL DELUSER alice", "-NOQUORUM")
+		s.Net.Heal()
+		s.await("eu1", "ACL DELUSER alice", "(integer) 1")
+	})
+}
+
 func TestUserCheckFindsViolations(t *testing.T) {
 	t.Parallel()
 	revoked := grant{word: "w", replied: true, granted: 10, revoking: 20, revoked: 30}

@@ -51,7 +51,7 @@ type NoQuorumError struct {
 func (e *NoQuorumError) Error() string {
 	needed := "a majority of the members has to answer"
 	if e.Members-len(e.Silent) > e.Members/2 {
-		needed = "more than a majority has to answer, because members are new or have lost their disks"
+		needed = "more than a majority has to answer, because members are new, are leaving or have lost their disks"
 	}
 	return fmt.Sprintf("%s, and there is no answer from %s", needed, strings.Join(e.Silent, ", "))
 }
@@ -272,6 +272,9 @@ func (r *Register) viewCluster() cluster {
 func viewMembership(v *gossip.View) (m paxos.Membership) {
 	for _, member := range v.Ring.Everyone() {
 		m.Members = append(m.Members, member.Actor)
+		if member.Leaving || v.Ring.SiteOf(member.Name).State() == ring.Leaving {
+			m.Leaving = append(m.Leaving, member.Actor)
+		}
 	}
 	slices.Sort(m.Members)
 	m.Joined = func(actor uint64) bool {
