@@ -46,14 +46,15 @@ func (n *Node) runParts(ctx context.Context) (err error) {
 	s.start("gossip", n.mesh.Gossip.Run)
 	s.start("cluster view", n.serveClusterView)
 	s.start("peers", n.runPeers)
-	s.start("background", n.runBackground)
-	s.start("sites", n.runSites)
+	s.start("background", n.onceReady(n.runBackground))
+	stopCollector := s.start("tombstone collection", n.onceReady(n.workers.Collector.Run))
+	s.start("sites", n.onceReady(n.sites.Run))
 	s.start("coordinator", n.coordinator.Run)
 	s.start("change feed", n.feed.Run)
 	s.start("subscriptions", n.resp.Hub.Run)
-	s.start("active expiry", n.runActiveExpiry)
+	s.start("active expiry", n.onceReady(n.expiry.Run))
 	s.start("access tracking", n.access.Run)
-	s.start("eviction", n.runEvictor)
+	s.start("eviction", n.onceReady(n.evictor.Run))
 	s.start("resp", n.serveRESP)
 	s.start("backups", n.runBackups)
 	s.start("sentinel", n.serveSentinel) // stops first, so that drained clients are sent elsewhere
@@ -65,6 +66,7 @@ func (n *Node) runParts(ctx context.Context) (err error) {
 	case err = <-n.fatal:
 	}
 	n.phase.Stopping.Store(true)
+	stopCollector() // it writes when owners go away, and a node that stops may not replicate that any more
 	gone := errors.Is(err, storage.ErrGone)
 	if !identity.NeedsRestart(err) && !gone && !n.outlastsLeave(err) {
 		n.deps.Notify(daemon.SdNotifyStopping)
@@ -88,40 +90,23 @@ func (n *Node) holdHostLock(ctx context.Context) error {
 	return nil
 }
 
-// runBackground runs the background work, once the node is a member with usable data.
-func (n *Node) runBackground(ctx context.Context) error {
-	if !await(ctx, n.ready) {
-		return nil
+// onceReady delays a part until the node is a member with usable data.
+func (n *Node) onceReady(run func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if !await(ctx, n.ready) {
+			return nil
+		}
+		return run(ctx)
 	}
+}
+
+// runBackground runs the background work.
+func (n *Node) runBackground(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.workers.Run(ctx) })
 	g.Go(func() error { return n.userFile.Run(ctx) })
 	g.Go(func() error { return n.gate.RaiseFormat(ctx, n.store, n.log) })
 	return g.Wait()
-}
-
-// runSites links this site to the others, once the node is a member with usable data.
-func (n *Node) runSites(ctx context.Context) error {
-	if !await(ctx, n.ready) {
-		return nil
-	}
-	return n.sites.Run(ctx)
-}
-
-// runActiveExpiry removes expired fields, once the node is a member with usable data.
-func (n *Node) runActiveExpiry(ctx context.Context) error {
-	if !await(ctx, n.ready) {
-		return nil
-	}
-	return n.expiry.Run(ctx)
-}
-
-// runEvictor evicts keys, once the node is a member with usable data.
-func (n *Node) runEvictor(ctx context.Context) error {
-	if !await(ctx, n.ready) {
-		return nil
-	}
-	return n.evictor.Run(ctx)
 }
 
 // runBackups makes backups, once the node has its data and the cluster's users.

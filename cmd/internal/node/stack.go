@@ -24,8 +24,8 @@ const maxParts = 32
 func newStack() *stack { return &stack{failed: make(chan error, maxParts)} }
 
 // start runs a part until the stack is stopped. A part may end earlier. If it ends with an
-// error, the error is sent to failed.
-func (s *stack) start(name string, run func(context.Context) error) {
+// error, the error is sent to failed. cancel ends the part out of turn, without waiting for it.
+func (s *stack) start(name string, run func(context.Context) error) (cancel context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := part{stop: cancel, done: make(chan struct{})}
 	s.parts = append(s.parts, p)
@@ -35,6 +35,7 @@ func (s *stack) start(name string, run func(context.Context) error) {
 			s.failed <- fmt.Errorf("%s: %w", name, err)
 		}
 	}()
+	return cancel
 }
 
 // stop ends every part, the newest first, and returns what went wrong.

@@ -100,11 +100,11 @@ func probeDisk(ctx context.Context, store *storage.Store) {
 	_ = store.ScanWhere(ctx, from, to, func([]byte, int) bool { found(); return false }, stop) // others report a failing disk
 }
 
-// Run runs all workers until ctx ends or one of them fails.
+// Run runs the workers until ctx ends or one of them fails. The caller runs the Collector, which has to stop earlier.
 func (b *Workers) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, run := range []func(context.Context) error{
-		b.Pacer.Run, b.Exchange.Run, b.Rebalancer.Run, b.Handoff.Run, b.Strays.Run, b.Collector.Run, b.Auditor.Run, b.Scrubber.Run,
+		b.Pacer.Run, b.Exchange.Run, b.Rebalancer.Run, b.Handoff.Run, b.Strays.Run, b.Auditor.Run, b.Scrubber.Run,
 		b.DamageRepairer.Run, b.Decommission.Run, b.Stalls.Run,
 	} {
 		g.Go(func() error { return run(ctx) })
