@@ -163,7 +163,7 @@ func (c *checker) checkNoLostWrites(cell *version.Cell, siblings []*sibling, ops
 	for _, s := range siblings {
 		v := findDot(cell, s.dot)
 		switch {
-		case v == nil && mixed && slices.ContainsFunc(ops, func(o *Op) bool { return o.mayErase(s.Op) }):
+		case v == nil && mixed && slices.ContainsFunc(ops, func(o *Op) bool { return o.mayErase(s.Op, ops) }):
 		case v == nil && (s.W <= c.Wiped || !c.Durable || s.ends):
 		case v == nil && !seen.Contains(s.dot):
 			c.report(fmt.Sprintf("no disk holds %v, which was acknowledged, nor anything that had seen it", s.dot), s.Op)
@@ -178,9 +178,13 @@ func (c *checker) checkNoLostWrites(cell *version.Cell, siblings []*sibling, ops
 }
 
 // mayErase reports whether a plain operation may have replaced w and left no trace: it is a
-// delete, or its value expires.
-func (o *Op) mayErase(w *Op) bool {
-	return o.Outcome != Failed && (o.Kind == Del || o.Kind == Set && o.TTL > 0) && (o.Outcome == Uncertain || o.End >= w.Start)
+// delete, or its value expires. An increment that has survived a delete passes its expiry on to the next one.
+func (o *Op) mayErase(w *Op, ops []*Op) bool {
+	gaveExpiry := func(e *Op) bool {
+		return e.TTL > 0 && e.wrote() && e.Start < o.settled() && e.settled() >= o.Start-e.TTL
+	}
+	expires := o.Kind == Set && o.TTL > 0 || o.Kind == Incr && slices.ContainsFunc(ops, gaveExpiry)
+	return o.Outcome != Failed && (o.Kind == Del || expires) && (o.Outcome == Uncertain || o.End >= w.Start)
 }
 
 // checkNoResurrection checks that no disk still holds a version that an acknowledged write has

@@ -261,6 +261,9 @@ func (r Run) audit(c *Cluster, h *History, rules Rules) (broken []string, err er
 // stopAndRead stops all nodes cleanly and reads their disks. They stop at one moment, or those that are left would
 // go on with background writes, such as sweeps, which the first ones miss.
 func (c *Cluster) stopAndRead() (Holdings, error) {
+	if siteOf(c.Names()[0]) != "" {
+		c.awaitQuietDisks()
+	}
 	for _, name := range c.Names() {
 		c.beginStop(name)
 	}
@@ -270,6 +273,23 @@ func (c *Cluster) stopAndRead() (Holdings, error) {
 		}
 	}
 	return ReadDisks(c)
+}
+
+// awaitQuietDisks waits, for some seconds at most, until no node has written for longer than a write takes to reach
+// another site. A sweep can begin after the cluster has settled, and a node that stops does not wait for other sites.
+func (c *Cluster) awaitQuietDisks() {
+	logged := func() (bytes int) {
+		for _, name := range c.Names() {
+			bytes += int(c.Node(name).Disk.Logged())
+		}
+		return bytes
+	}
+	for range 20 {
+		before := logged()
+		if time.Sleep(settlePoll); logged() == before {
+			return
+		}
+	}
 }
 
 // Repair ends all faults: every node runs, is reachable, and serves.
