@@ -178,13 +178,20 @@ func (c *checker) checkNoLostWrites(cell *version.Cell, siblings []*sibling, ops
 }
 
 // mayErase reports whether a plain operation may have replaced w and left no trace: it is a
-// delete, or its value expires. An increment that has survived a delete passes its expiry on to the next one.
+// delete, or its value expires.
 func (o *Op) mayErase(w *Op, ops []*Op) bool {
-	gaveExpiry := func(e *Op) bool {
-		return e.TTL > 0 && e.wrote() && e.Start < o.settled() && e.settled() >= o.Start-e.TTL
-	}
-	expires := o.Kind == Set && o.TTL > 0 || o.Kind == Incr && slices.ContainsFunc(ops, gaveExpiry)
+	expires := o.Kind == Set && o.TTL > 0 || o.Kind == Incr && o.mayInheritExpiry(ops)
 	return o.Outcome != Failed && (o.Kind == Del || expires) && (o.Outcome == Uncertain || o.End >= w.Start)
+}
+
+// mayInheritExpiry reports whether an increment may have written a version that expires. It does so if the key's
+// value has ended, and earlier increments survive with the expiry that another write had given them.
+func (o *Op) mayInheritExpiry(ops []*Op) bool {
+	precedes := func(e *Op) bool { return e.wrote() && e.Start < o.settled() }
+	return slices.ContainsFunc(ops, func(giver *Op) bool {
+		endsValue := func(e *Op) bool { return e != giver && precedes(e) && (e.Kind == Del || e.Kind == DDel || e.TTL > 0) }
+		return giver.TTL > 0 && precedes(giver) && giver.settled() >= o.Start-giver.TTL && slices.ContainsFunc(ops, endsValue)
+	})
 }
 
 // checkNoResurrection checks that no disk still holds a version that an acknowledged write has

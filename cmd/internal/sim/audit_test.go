@@ -48,6 +48,27 @@ func TestAudit(t *testing.T) {
 	})
 }
 
+// An increment explains a sibling's absence only after a delete, and before an expiry.
+func TestIncrementErasesOnlyWithAnInheritedExpiry(t *testing.T) {
+	t.Parallel()
+	for history, want := range map[string]bool{
+		"0-1 SET k 1 PX 100, 2-3 INCRBY k 1, 6-7 DDEL k": true,
+		"0-1 SET k 1 PX 100, 2-3 INCRBY k 1":             false,
+		"0-1 SET k 1 PX 10, 2-3 INCRBY k 1, 6-7 DDEL k":  false,
+		"0-1 SET k 1, 2-3 INCRBY k 1, 6-7 DDEL k":        false,
+	} {
+		var ops []*Op
+		for line := range strings.SplitSeq("4-5 DPUT k 5, 50-51 INCRBY k 1, "+history, ", ") {
+			o, err := parseOp(line + " -> ok")
+			succeed(t, err)
+			ops = append(ops, o)
+		}
+		if put, incr := ops[0], ops[1]; incr.mayErase(put, ops) != want {
+			t.Errorf("%s: want %v", history, want)
+		}
+	}
+}
+
 // settle is longer than a straggler takes.
 const settle = time.Second
 
