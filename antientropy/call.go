@@ -19,7 +19,6 @@ import (
 type Peers interface {
 	peer.Caller
 	Up(name string) bool
-	Speaks(name string, v peer.Version) bool
 }
 
 // callTimeout bounds one request to another node.
@@ -94,15 +93,12 @@ func broadcastHistory(ctx context.Context, peers Peers, v *gossip.View, self str
 			continue
 		}
 		g.Go(func() error {
-			lacking := history
-			if peer.Version(v.Members[name].Newest) >= peer.VersionSummary {
-				theirs, err := callNode(ctx, peers, name, peer.KindHistory, summary)
-				if err != nil || len(theirs) == 0 {
-					return err
-				}
-				lacking = cmp.Or(history.Beyond(ring.DecodeSummary(theirs)), history) // an empty request confirms nothing
+			theirs, err := callNode(ctx, peers, name, peer.KindHistory, summary)
+			if err != nil || len(theirs) == 0 {
+				return err
 			}
-			_, err := callNode(ctx, peers, name, peer.KindHistory, lacking.Encoded())
+			lacking := cmp.Or(history.Beyond(ring.DecodeSummary(theirs)), history) // an empty request confirms nothing
+			_, err = callNode(ctx, peers, name, peer.KindHistory, lacking.Encoded())
 			return err
 		})
 	}

@@ -45,7 +45,7 @@ type comparison struct {
 	// repair brings these cells in sync on both sides. sure is false if the slot must be
 	// compared again to know that they are. It leaves the deferred keys to another call.
 	repair func(ctx context.Context, keys []wire.Key) (deferred []wire.Key, sure bool, err error)
-	// diffLogs is [diffHistories] of a set of a slot's leaves. nil: a replica keeps no leaf log.
+	// diffLogs is [diffHistories] of a set of a slot's leaves. nil: the keys are always listed.
 	diffLogs func(ctx context.Context, slot, set uint16) (keys []wire.Key, unknown uint16, err error)
 	// awaitWrites gives writes in flight the time to arrive. nil: none are expected.
 	awaitWrites func(ctx context.Context) error

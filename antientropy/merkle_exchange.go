@@ -271,16 +271,13 @@ func (e *Exchange) newComparison(name string, onlyHere bool, out outcome) *compa
 		here: receiver{by: &by, name: e.opts.Self, stored: &e.counts.received}, there: receiver{by: &by, name: name, stored: &e.counts.sent},
 		pull: func(ctx context.Context, k wire.Key) error { return e.pullCollection(ctx, remote, k) }, onlyHere: onlyHere,
 	}
-	c := &comparison{
+	return &comparison{
 		local: localTree{e.store}, remote: remote, repair: r.repairCells, outcome: out, workers: workers,
 		differed: func(uint16) { e.counts.differed.Add(1) },
-	}
-	if e.peers.Speaks(name, peer.VersionLeafLog) {
-		c.diffLogs = func(ctx context.Context, slot, set uint16) ([]wire.Key, uint16, error) {
+		diffLogs: func(ctx context.Context, slot, set uint16) ([]wire.Key, uint16, error) {
 			return remote.diffLogs(ctx, e.store.Tree, slot, set)
-		}
+		},
 	}
-	return c
 }
 
 // Compare brings this node and a peer in sync in some slots, which must be sorted. The

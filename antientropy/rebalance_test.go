@@ -214,8 +214,6 @@ type returningPeers struct {
 	back atomic.Bool
 }
 
-func (p *returningPeers) Speaks(string, peer.Version) bool { return true }
-
 func (p *returningPeers) Up(name string) bool { return name != p.name || p.back.Load() }
 
 func (p *returningPeers) Call(_ string, _ peer.Class, _ uint8, _ []byte, _ time.Time, done func(peer.Reply)) {

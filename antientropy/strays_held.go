@@ -67,15 +67,13 @@ func (s *Strays) isBulk(ranges []ring.Segment) bool {
 // askHolds takes the leaves that an owner does not confirm out of s.held.
 func (s *Strays) askHolds(ctx context.Context, owner string, slots []merkle.Leaves) error {
 	for some := range slices.Chunk(slots, wire.MaxHoldsSlots) {
-		sets := make([]uint16, len(some))
-		if s.peers.Speaks(owner, peer.VersionLeafLog) {
-			body, err := callNode(ctx, s.peers, owner, peer.KindHolds, wire.AppendHolds(nil, some))
-			if err == nil {
-				sets, err = wire.DecodeHeld(body, len(some))
-			}
-			if err != nil {
-				return err
-			}
+		body, err := callNode(ctx, s.peers, owner, peer.KindHolds, wire.AppendHolds(nil, some))
+		if err != nil {
+			return err
+		}
+		sets, err := wire.DecodeHeld(body, len(some))
+		if err != nil {
+			return err
 		}
 		for i := range some {
 			if l, ok := s.held[some[i].Slot]; ok {

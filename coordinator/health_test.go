@@ -211,21 +211,6 @@ func TestFullDiskIsRoutedAround(t *testing.T) {
 	})
 }
 
-// A coordinator of 0.12.0 asks no leader about its disk. Its transactions must not take the space that is kept for deletes.
-func TestFullLeaderRefusesAnOlderCoordinator(t *testing.T) {
-	bubble(t, 5, Options{}, func(r *rig) {
-		out, p := r.outsider("k")
-		leader := r.nodes[p.Owners[0]]
-		r.older.Store(&leader.name)
-		r.setFull(leader.name, true)
-		do := r.client()
-		do(out, "MSET k 1 {k}other 2")
-		if stored := r.nodes[p.Owners[1]].holds("k"); stored == nil || stored.Versions[0].Dot.Actor == leader.store.Actor() {
-			t.Errorf("the second owner has not led the transaction: it holds %q", text(stored))
-		}
-	})
-}
-
 // Where all disks are full, clients are told so, whichever node they ask.
 func TestFullDisksAreNamed(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {

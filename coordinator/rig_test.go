@@ -56,9 +56,8 @@ type rig struct {
 	cuts map[[2]string]bool // from one node's view: another
 	// presence is why one node cannot call another.
 	presence  map[[2]string]peer.Presence
-	older     atomic.Pointer[string] // speaks only the oldest version
-	suspected string                 // is not up, but can still be called
-	hiccup    bool                   // the suspected node may only be paused
+	suspected string // is not up, but can still be called
+	hiccup    bool   // the suspected node may only be paused
 	fate      func(from, to string, kind uint8) fate
 	calls     map[uint8]int // by kind
 	busy      bool          // nodes that are late are busy: what they are asked may take its time

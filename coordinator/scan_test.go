@@ -119,8 +119,7 @@ func TestScan(t *testing.T) {
 	})
 }
 
-// A scan finds exactly the live keys with its prefix, also if an owner is too old to apply it, and if
-// pages end among other keys.
+// A scan finds exactly the live keys with its prefix, also if pages end among other keys.
 func TestScanWithAPrefix(t *testing.T) {
 	t.Parallel()
 	bubble(t, 3, Options{}, func(r *rig) {
@@ -128,14 +127,11 @@ func TestScanWithAPrefix(t *testing.T) {
 		for _, n := range r.nodes {
 			n.replica.Knobs.ScanPageBytes = 500
 		}
-		for _, older := range []string{"", "n2", "n3"} {
-			r.older.Store(&older)
-			for _, limit := range []int{1, 1000} {
-				found := r.nodes["n1"].scanPrefix(t, "key2", limit)
-				for name, lives := range alive {
-					if found[name] != (lives && name[3] == '2') {
-						t.Errorf("with %q older: %s found %v, alive %v", older, name, found[name], lives)
-					}
+		for _, limit := range []int{1, 1000} {
+			found := r.nodes["n1"].scanPrefix(t, "key2", limit)
+			for name, lives := range alive {
+				if found[name] != (lives && name[3] == '2') {
+					t.Errorf("%s found %v, alive %v", name, found[name], lives)
 				}
 			}
 		}

@@ -456,10 +456,10 @@ func (n *fakeNode) Sweep(_ context.Context, _ route.Quorum, dbs wire.DBs, in []r
 func (n *fakeNode) SiteRing() *ring.Ring   { return nil }
 func (n *fakeNode) InOtherSites() []string { return nil }
 
-func (n *fakeNode) Reaches(string) bool             { return true }
-func (n *fakeNode) Connection(string) (int64, bool) { return 1, true }
-func (n *fakeNode) IsPrompt(string) bool            { return true }
-func (n *fakeNode) MayBeBypassed() bool             { return false }
+func (n *fakeNode) Reaches(string) bool     { return true }
+func (n *fakeNode) Connection(string) int64 { return 1 }
+func (n *fakeNode) IsPrompt(string) bool    { return true }
+func (n *fakeNode) MayBeBypassed() bool     { return false }
 
 func sender(name string) broadcast.Sender {
 	return broadcast.Sender{Name: name, HasHungUp: func() bool { return false }}

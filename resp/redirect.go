@@ -10,7 +10,6 @@ import (
 	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // redirect returns the error for a command on the cluster view that this node may not serve:
@@ -84,7 +83,7 @@ func (s *stopNotices) has(n *topology.SlotNode) bool {
 // AnnounceStop asks the other owners to send no more clients here. Call it before this node gives up
 // its slots.
 func (s *Server) AnnounceStop() {
-	if t := s.Cluster.RecentSlots(); t != nil && s.Cluster.Upgraded(peer.VersionShards) {
+	if t := s.Cluster.RecentSlots(); t != nil {
 		self := &t.Nodes[t.Self]
 		s.Hub.AskOthers(broadcast.AppendNumber(broadcast.Message(broadcast.Stopping, []byte(self.ID)), int64(self.Start)))
 	}

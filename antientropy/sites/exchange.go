@@ -64,8 +64,3 @@ func (p exchangePeers) Call(to string, class peer.Class, kind uint8, body []byte
 	}
 	p.s.opts.Mesh.Peers.Call(to, class, kind, body, deadline, done)
 }
-
-// Speaks reports whether a node speaks a version of the peer protocol.
-func (p exchangePeers) Speaks(node string, v peer.Version) bool {
-	return p.s.opts.Mesh.Peers.Speaks(node, v)
-}

@@ -84,7 +84,7 @@ func (a *Auditor) currentRoster() *roster {
 	defer a.mu.Unlock()
 	r := new(*a.roster.Load())
 	switch v := a.views.View(); {
-	case v.Ring == nil || !v.Speaks(uint8(peer.VersionAudit)):
+	case v.Ring == nil:
 		*r = roster{view: v}
 		a.store.Escapes.SetMembers(nil, nil)
 	case v.Ring != r.ring:

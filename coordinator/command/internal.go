@@ -39,9 +39,8 @@ const (
 	LongestIdle = "dynaring.longestidle"
 
 	// Steps of a range removal or a DEL (step.go).
-	Step     = "dynaring.step"
-	Drain    = "dynaring.drain"
-	TrimSome = "dynaring.trimsome" // only 0.12.0 sends it, until it has heard that all members are upgraded
+	Step  = "dynaring.step"
+	Drain = "dynaring.drain"
 
 	// The step of package activeexpiry.
 	RemoveExpired = "dynaring.hexpired"

@@ -29,7 +29,7 @@ func (d *forwardDriver) setOrder(l *execLeg) {
 		cmd := &d.x.Commands[i]
 		ordered, sets = ordered || cmd.Ordered, sets || cmd.Ordered && cmd.Class == command.Blind
 	}
-	l.ordered, l.fence, l.abandoned = ordered && d.fw.peers.Speaks(l.Node, peer.VersionOrder), 0, false
+	l.ordered, l.fence, l.abandoned = ordered, 0, false
 	if l.ordered && sets {
 		l.fence = d.fw.replica.Timestamp() + hlc.TimestampAt((d.window + l.hedgeAt.Sub(l.Sent)).Milliseconds())
 	}

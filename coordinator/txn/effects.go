@@ -26,7 +26,7 @@ const (
 	isWrite
 	// pops: some call is a pop that waits for a second site.
 	pops
-	_ // 0.12.0 uses this bit
+	_ // retired
 	// linked: some writes must take effect together. Otherwise each may by itself, and the commit needs no record.
 	linked
 	// removes: some call removes elements or a key, or would if it found them.

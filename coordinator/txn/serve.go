@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
@@ -74,9 +73,6 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 	}
 	if m.Mark == 1 && p.router.IsCutOff(node, m.Exec.Quorum) { // it holds no lock here yet
 		return failedResponse(route.ErrNotOwner)
-	}
-	if err := p.refuseOlderCoordinator(m); err != nil {
-		return failedResponse(err)
 	}
 	if refusal := p.locks.refusalFor(m); refusal != "" && m.Kind != msgLockFree {
 		return Response{State: StateRefused, Reason: string(refusal)}
@@ -244,17 +240,4 @@ func (p *Participant) reportDisk(l *lockHolder) diskReport {
 		r.admits, r.refusal = admits, failureReason(err)
 	}
 	return r
-}
-
-// refuseOlderCoordinator returns a full disk's error if another owner can lead instead. A coordinator of 0.12.0 asks for no
-// diskReport, and learns of a full disk only by a refusal.
-func (p *Participant) refuseOlderCoordinator(m *Message) error {
-	if m.asksDisk || m.Mark != 1 || len(m.Slots) == 0 || !p.replica.HasFullDisk() {
-		return nil
-	}
-	if other, _ := p.router.Route(m.Slots[0], command.RMW); other == "" || p.router.Health(other) <= route.Degraded {
-		return nil
-	}
-	_, err := p.replica.FirstAdmitted()
-	return err
 }

@@ -31,8 +31,7 @@ type node struct {
 	fn    func(*wire.ChangeBatch) (heard <-chan struct{})
 }
 
-func (n *node) Up(string) bool                   { return true }
-func (n *node) Speaks(string, peer.Version) bool { return true }
+func (n *node) Up(string) bool { return true }
 
 func (n *node) Call(to string, _ peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
 	n.net.mu.Lock()

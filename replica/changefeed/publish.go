@@ -169,7 +169,7 @@ func (f *Feed) acceptSubscription(name string, wants wire.Subscription, hasHungU
 // expireSubscribers removes the subscribers whose lease has run out.
 func (f *Feed) expireSubscribers() {
 	for _, sub := range *f.subscribers.Load() {
-		if sub.name != "" && f.opts.Peers.Up(sub.name) && f.opts.Peers.Speaks(sub.name, peer.VersionFeedFilter) {
+		if sub.name != "" && f.opts.Peers.Up(sub.name) {
 			sub.renewed.Store(time.Now().UnixNano())
 		}
 	}

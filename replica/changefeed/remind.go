@@ -46,8 +46,6 @@ func (f *Feed) sendReminders() {
 	names := slices.Sorted(maps.Keys(f.reminders))
 	f.mu.Unlock()
 	for _, name := range names {
-		if f.opts.Peers.Speaks(name, peer.VersionFeedFilter) {
-			f.opts.Peers.Call(name, peer.Foreground, peer.KindSubscribe, nil, time.Now().Add(replyTimeout), func(peer.Reply) {})
-		}
+		f.opts.Peers.Call(name, peer.Foreground, peer.KindSubscribe, nil, time.Now().Add(replyTimeout), func(peer.Reply) {})
 	}
 }

@@ -62,7 +62,7 @@ func widened(s wire.Subscription) wire.Subscription {
 // concerns only its owners, and a fallback or a new owner reports without being asked. A member that clients
 // should not wait for gets no filter.
 func (f *Feed) subscriptionAt(name string, wants wire.Subscription) wire.Subscription {
-	if wants.IsEmpty() || wants.Filter == nil || !f.opts.Peers.Speaks(name, peer.VersionFeedFilter) || f.opts.IsEjected(name) {
+	if wants.IsEmpty() || wants.Filter == nil || f.opts.IsEjected(name) {
 		return wants.Unfiltered()
 	}
 	if f.renewer.owned == nil {
@@ -107,7 +107,7 @@ func (f *Feed) sendSubscription(wants wire.Subscription, relied, isHeartbeat boo
 	defer answers.Wait()
 	for i, name := range others {
 		asked, isUp := f.subscriptionAt(name, wants), f.opts.IsUp(name)
-		needsRenewal := (i+f.renewer.turn)%len(others) < renewalsPerHeartbeat || !isUp || !f.opts.Peers.Speaks(name, peer.VersionFeedFilter)
+		needsRenewal := (i+f.renewer.turn)%len(others) < renewalsPerHeartbeat || !isUp
 
 		f.mu.Lock()
 		p := f.publisher(name)

@@ -28,7 +28,6 @@ const (
 type Peers interface {
 	Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply))
 	Up(name string) bool
-	Speaks(name string, v peer.Version) bool
 }
 
 // Options of a Feed. All are required.

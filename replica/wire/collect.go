@@ -29,7 +29,7 @@ type Inspected struct {
 	// Recent means that within the last MaxMessageAge + OpLifetime such a copy or a stray may have
 	// come or gone, or this replica was started.
 	Recent bool
-	// Confined means that this replica knows of no copy beyond the owners. It needs peer.VersionAudit.
+	// Confined means that this replica knows of no copy beyond the owners.
 	Confined bool
 }
 

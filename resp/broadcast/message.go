@@ -66,9 +66,8 @@ type Peers interface {
 	IsPrompt(member string) bool
 	// MayBeBypassed reports whether the other members may have stopped waiting for this node.
 	MayBeBypassed() bool
-	// Connection identifies the connection to a member; 0: there is none. hasDirectory means that there is
-	// one, and that the member's release has a directory of subscriptions.
-	Connection(member string) (id int64, hasDirectory bool)
+	// Connection identifies the connection to a member; 0: there is none.
+	Connection(member string) int64
 }
 
 // Sender is the member that has sent a message.

@@ -25,7 +25,7 @@ func (c Client) IsActive() bool { return c.Router != nil && c.Router.Ejection().
 // Call has the leader of a slot run a request. Without replies nothing was done, and the caller runs the commands itself.
 func (c Client) Call(ctx context.Context, slot uint16, req *Request) Response {
 	node, err := c.Router.Route(slot, command.RMW)
-	if err != nil || node == "" || !c.Router.Peers().Speaks(node, peer.VersionDelegation) || req.size() > maxBytes {
+	if err != nil || node == "" || req.size() > maxBytes {
 		return Response{}
 	}
 	answer := make(chan peer.Reply, 1)

@@ -156,7 +156,7 @@ func (h *Hub) sendUpdate(member string) {
 
 // takeUpdate puts a member's next update in flight, and returns its message; nil if none is due.
 func (h *Hub) takeUpdate(member string) (_ *stream, message []byte) {
-	connection, hasDirectory := h.peers.Connection(member)
+	connection := h.peers.Connection(member)
 	a := &h.advertiser
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -167,12 +167,12 @@ func (h *Hub) takeUpdate(member string) (_ *stream, message []byte) {
 		}
 	}
 	s := a.streamTo(member)
-	if !hasDirectory && s.next != nil {
+	if connection == 0 && s.next != nil {
 		close(s.next.done)
 		s.connection, s.next, s.bypassed = 0, nil, time.Now()
 	}
 	switch {
-	case !hasDirectory || s.sent != nil || s.next == nil && s.connection == connection:
+	case connection == 0 || s.sent != nil || s.next == nil && s.connection == connection:
 		return nil, nil
 	case a.withdrawn:
 		message = broadcast.Message(broadcast.TooManySubscriptions)

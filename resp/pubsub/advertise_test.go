@@ -15,19 +15,19 @@ import (
 
 // link leads to the only other member.
 type link struct {
-	to               *Hub
-	connection       int64
-	refuses          bool
-	isOld, wasPaused bool
-	sent             int
+	to         *Hub
+	connection int64
+	refuses    bool
+	wasPaused  bool
+	sent       int
 }
 
-func (l *link) InOtherSites() []string          { return nil }
-func (l *link) Others() []string                { return []string{"other"} }
-func (l *link) Reaches(string) bool             { return true }
-func (l *link) IsPrompt(string) bool            { return true }
-func (l *link) MayBeBypassed() bool             { return l.wasPaused }
-func (l *link) Connection(string) (int64, bool) { return l.connection, l.connection != 0 && !l.isOld }
+func (l *link) InOtherSites() []string  { return nil }
+func (l *link) Others() []string        { return []string{"other"} }
+func (l *link) Reaches(string) bool     { return true }
+func (l *link) IsPrompt(string) bool    { return true }
+func (l *link) MayBeBypassed() bool     { return l.wasPaused }
+func (l *link) Connection(string) int64 { return l.connection }
 
 func (l *link) Send(_ string, message []byte) broadcast.Answer {
 	var answer []byte
@@ -133,8 +133,4 @@ func TestDirectoryFollowsSubscriptions(t *testing.T) {
 	want("beyond the limit", 3, 1)
 	home.UnsubscribeAll(large)
 	want("within the limit again", 3, 0)
-
-	forth.connection, back.connection, forth.isOld, back.isOld = 2, 2, true, true
-	subscribe("news")
-	want("beside an older release", 4, 1)
 }

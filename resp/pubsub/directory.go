@@ -49,12 +49,9 @@ func (d *directory) connect(member string) *recipient {
 		r = new(recipient)
 		d.members[member] = r
 	}
-	if connection, hasDirectory := d.peers.Connection(member); connection != r.connection {
-		if r.connection = connection; hasDirectory {
-			d.catchUp(member, r)
-		} else if connection != 0 { // it may have been rolled back
-			r.listing = nil
-		}
+	if connection := d.peers.Connection(member); connection != r.connection {
+		r.connection = connection
+		d.catchUp(member, r)
 	}
 	return r
 }

@@ -35,12 +35,9 @@ func (e *election) propose(v *View) (_ assignment, agreed bool) {
 	defer e.mu.Unlock()
 	members, ready := namesOf(append([]Node{v.Self}, v.Peers...)), namesOf(v.Ready)
 	maps.DeleteFunc(e.votes, func(name, _ string) bool { return !slices.Contains(members, name) })
-	switch e.vote = ""; {
-	case len(ready) == 0:
+	if len(ready) == 0 {
+		e.vote = ""
 		return nil, false
-	case v.OlderPeers:
-		e.elected, e.record = newAssignment(ready), nil
-		return e.elected, len(ready) == len(members)
 	}
 	proposal := e.elected.failOver(members, ready)
 	e.vote = string(binary.BigEndian.AppendUint64(nil, xxhash.Sum64(proposal.appendTo(nil))))
@@ -52,12 +49,8 @@ func (e *election) propose(v *View) (_ assignment, agreed bool) {
 	}
 	// Half are enough if they see nobody else, and so cannot contend with the other half.
 	agreed = 2*votes > len(members) || 2*votes == len(members) && votes == len(ready)
-	switch {
-	case !agreed:
-	case v.InUse && (e.record == nil || !maps.Equal(proposal, e.elected)):
+	if agreed && v.InUse && (e.record == nil || !maps.Equal(proposal, e.elected)) {
 		e.elected, e.record = proposal, proposal.appendTo(binary.BigEndian.AppendUint64(nil, e.epoch()+1))
-	case e.record == nil && len(ready) == len(members):
-		e.elected = nil // as at a Sentinel that starts: nobody would tell it what is left from older peers
 	}
 	return proposal, agreed
 }

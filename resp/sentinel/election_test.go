@@ -7,7 +7,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/cespare/xxhash/v2"
 	"pgregory.net/rapid"
 )
 
@@ -16,7 +15,6 @@ type model struct {
 	t         *rapid.T
 	sentinels map[int]*Server
 	hears     func(a, b int) bool
-	older     bool
 }
 
 func newModel(t *rapid.T) *model {
@@ -43,7 +41,7 @@ func (m *model) cutOff(out ...int) {
 func (m *model) run(rounds int) {
 	for range rounds {
 		for _, i := range rapid.Permutation(m.allBut()).Draw(m.t, "order") {
-			v := View{Self: node(i), Ready: nodes(i), Peers: nodes(m.allBut(i)...), InUse: true, OlderPeers: m.older}
+			v := View{Self: node(i), Ready: nodes(i), Peers: nodes(m.allBut(i)...), InUse: true}
 			for _, j := range m.allBut(i) {
 				if m.hears(i, j) {
 					v.Ready = append(v.Ready, node(j))
@@ -121,28 +119,6 @@ func TestElectionsConverge(t *testing.T) {
 		}
 		m.cutOff()
 		m.masters()
-	})
-}
-
-// Beside a Sentinel of 0.12.0, all answer as it does. The end of the upgrade moves nobody.
-func TestAnswersBesideOlderPeers(t *testing.T) {
-	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		m := newModel(t)
-		m.cutOff(m.drawMinority()...)
-		m.older = true
-		m.cutOff(m.drawMinority()...)
-		out := m.drawMinority()
-		for _, m.older = range []bool{true, false} {
-			m.cutOff(out...)
-			for ip, got := range m.masters(out...) {
-				for _, n := range nodes(m.allBut(out...)...) {
-					if xxhash.Sum64String(ip+" "+n.Name) > xxhash.Sum64String(ip+" "+got) {
-						t.Fatalf("%s is sent to %s rather than %s", ip, got, n.Name)
-					}
-				}
-			}
-		}
 	})
 }
 

@@ -13,9 +13,6 @@ type View struct {
 	Peers []Node // the other Sentinels, ready or not
 	// InUse says that a client has asked some Sentinel. Until then, a node that returns gets its groups back.
 	InUse bool
-	// OlderPeers says that some Sentinel holds no elections, and hashes clients over the ready nodes. Then all
-	// do, because a client that gets two answers in turn fails over again and again.
-	OlderPeers bool
 
 	masters assignment // set by [Server.Update]
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
@@ -176,10 +175,7 @@ func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
 func (d *delegate) LocalState(join bool) []byte {
 	v := d.view()
 	if !join && v.Ring != nil {
-		if v.Speaks(uint8(peer.VersionSummary)) {
-			return encodeSummary(v.History, d.listen)
-		}
-		return encodeDigest(v.History, d.listen)
+		return encodeSummary(v.History, d.listen)
 	}
 	return encodeState(v.History.Cluster(), v.History)
 }

@@ -39,9 +39,9 @@ func (l *Peers) MayBePaused(name string) bool {
 }
 
 // Connection is [peer.Peers.Connection].
-func (l *Peers) Connection(name string, v peer.Version) int64 {
+func (l *Peers) Connection(name string) int64 {
 	if p := l.now.Load(); p != nil {
-		return p.Connection(name, v)
+		return p.Connection(name)
 	}
 	return 0
 }

@@ -49,9 +49,7 @@ func (m *message) encode(padded bool) []byte {
 func decodeMessage(b []byte) (m message, ok bool) {
 	r := codec.Read(b)
 	m = message{start: r.Uint64(), sequence: r.Uint(), report: report{state: State(r.Byte()), flags: r.Byte(), accused: r.Uint64()}}
-	if len(r.Rest) > 0 { // before peer.VersionHealth there is at most the padding, which reads as empty
-		m.readiness, m.usage = string(r.Bytes()), string(r.Bytes())
-	}
+	m.readiness, m.usage = string(r.Bytes()), string(r.Bytes())
 	if r.Bad || m.state > Resigned {
 		return message{}, false
 	}

@@ -22,10 +22,7 @@ func (p *Peers) keepAlive(links []*link, now int64, mayFail bool) {
 		}
 	}
 	slices.SortFunc(idle, func(a, b *link) int { return cmp.Compare(a.keptAlive, b.keptAlive) })
-	for i, l := range idle {
-		if i >= maxKeepAlives && l.version >= VersionHealth {
-			continue
-		}
+	for _, l := range idle[:min(len(idle), maxKeepAlives)] {
 		if l.keptAlive <= l.lastHeard.Load() {
 			l.keptAlive = now
 		}

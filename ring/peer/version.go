@@ -10,8 +10,7 @@ import (
 )
 
 // Version is a version of the protocol between nodes: the kinds of requests, the formats of
-// requests and replies, and the error codes. It is raised once for each release that changes
-// any of these.
+// requests and replies, and the error codes. It is raised when the work on a release begins.
 //
 // The two ends of a connection speak the highest version that both know. Before a node sends
 // something that older nodes do not understand, it checks for the version that introduced it:
@@ -21,12 +20,12 @@ type Version uint8
 // The versions that this program speaks: its own and that of the previous release, which allows a
 // rolling upgrade. A node without a version in this range is refused in the handshake.
 const (
-	Newest Version = 8
-	Oldest Version = 7
+	Newest Version = 9
+	Oldest Version = 8
 )
 
 // OldestRelease is the first release that speaks Oldest.
-const OldestRelease = "0.12.0"
+const OldestRelease = "0.13.0"
 
 // Range is the versions that a node speaks, both ends included.
 type Range struct{ Oldest, Newest Version }

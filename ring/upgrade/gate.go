@@ -66,7 +66,7 @@ func (g *Gate) Raised() <-chan struct{} { return g.raised }
 func (g *Gate) RequiredVersion() uint8 { return uint8(g.required.Load()) }
 
 // formats maps each protocol version to the format of the data directory that its features need.
-var formats = map[peer.Version]int{7: storage.FormatCancelledLeaves, 8: storage.FormatSiblingRows}
+var formats = map[peer.Version]int{8: storage.FormatSiblingRows}
 
 // RaiseToOldestFormat gives the data directory at least the format of [peer.Oldest]. That version's
 // features have no gates, so a node must do this before it serves, whatever it knows of the members.

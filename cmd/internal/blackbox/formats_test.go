@@ -30,8 +30,8 @@ var olderFormats = []struct {
 	{"format7", protocol7, hasRenewals, "7.4"},
 }
 
-// newestFormat is the format that this program writes.
-const newestFormat = 8
+// The formats that this program and the previous release write.
+const newestFormat, previousFormat = 8, 8
 
 // features is what a release can store. Each includes those before it.
 type features int

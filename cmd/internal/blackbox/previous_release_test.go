@@ -17,6 +17,8 @@ const previousFile = "cmd/internal/blackbox/testdata/previous"
 
 // The commits of earlier releases.
 const (
+	// protocol8 is release 0.13.0.
+	protocol8 = "a34e1adaf071320396642423a0cc4d9cce97b1a6"
 	// protocol7 is release 0.12.0.
 	protocol7 = "5c079c748a12feb3c07449ba4c9729957e4eb322"
 	// protocol6 is release 0.11.0.

@@ -37,7 +37,7 @@ func TestUpgradeOfSites(t *testing.T) {
 		}
 	}
 	for i, s := range nodes {
-		eventually(t, "the format stays that of the previous release", east.hasFormat(newestFormat-1))
+		eventually(t, "the format stays that of the previous release", east.hasFormat(previousFormat))
 		write(s)
 		s.terminate()
 		write(nodes[(i+2)%len(nodes)]) // in the other site

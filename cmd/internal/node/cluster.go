@@ -94,10 +94,7 @@ func (c cluster) Call(member string, message []byte, done func(answer []byte)) {
 	c.n.mesh.Peers.Call(member, peer.Foreground, peer.KindBroadcast, message, time.Time{}, func(r peer.Reply) { done(r.Body) })
 }
 
-func (c cluster) Connection(member string) (id int64, hasDirectory bool) {
-	id = c.n.mesh.Peers.Connection(member, peer.Oldest)
-	return id, id != 0 && id == c.n.mesh.Peers.Connection(member, peer.VersionDirectory)
-}
+func (c cluster) Connection(member string) int64 { return c.n.mesh.Peers.Connection(member) }
 
 func (c cluster) ScriptStore(k scriptstore.Kind) *scriptstore.Store { return c.n.scripts.Current(k) }
 func (c cluster) StoreScripts(k scriptstore.Kind, items ...scriptstore.Item) error {

@@ -28,10 +28,10 @@ func lengthenHistory(t *testing.T, n *Node) {
 	succeed(t, errors.Join(err, s.PutMeta("gossip/history", h.Encoded()), s.Close()))
 }
 
-// Compaction waits for an older release and for each member, but not for all at once. Afterwards nodes
+// Compaction waits for each member, but not for all at once. Afterwards nodes
 // restart, return, join and leave as before.
 func TestHistoryIsCompacted(t *testing.T) {
-	inClusterWith(t, Options{Seed: 1, Older: 7}, []string{"n1", "n2", "n3", "n4"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
+	inClusterWith(t, Options{Seed: 1}, []string{"n1", "n2", "n3", "n4"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
 		wantSnapshot := func(when, at string, want bool) {
 			t.Helper()
 			time.Sleep(15 * time.Second)
@@ -47,9 +47,7 @@ func TestHistoryIsCompacted(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		c.mustFault(t, "stop n1")
 		lengthenHistory(t, c.Node("n1"))
-		c.mustFault(t, "start n1")
-		wantSnapshot("beside an older release", "n1", false)
-		c.mustFault(t, "stop n2", "stop n3", "start n3")
+		c.mustFault(t, "stop n2", "start n1")
 		wantSnapshot("without a member", "n1", false)
 		c.mustFault(t, "stop n3", "start n2")
 		wantSnapshot("when each has confirmed", "n2", true)
@@ -57,7 +55,7 @@ func TestHistoryIsCompacted(t *testing.T) {
 		c.mustFault(t, "crash n1", "start n1", "start n3", "start n4")
 		c.awaitRemoved(t, "n4", func() { time.Sleep(time.Second) })
 		c.add("n5")
-		c.mustFault(t, "speak n5 7 8", "start n5")
+		c.mustFault(t, "start n5")
 		succeed(t, c.AwaitSettled())
 		c.mustFault(t, "change n2 leave n3")
 		c.awaitRemoved(t, "n3", func() { time.Sleep(time.Second) })

@@ -18,7 +18,7 @@ import (
 func TestTooOldNodeCannotJoin(t *testing.T) {
 	inCluster(t, []string{"n1", "n2"}, func(c *Cluster, _ func(string, ...string) (any, error)) {
 		c.add("old")
-		c.mustFault(t, "speak old 4 6", "start old")
+		c.mustFault(t, "speak old 4 7", "start old")
 		time.Sleep(10 * time.Second)
 		if err := c.Ended("old"); err == nil || !strings.Contains(err.Error(), "upgrade old one release at a time") {
 			t.Errorf("the older node ends with %v", err)
@@ -32,10 +32,10 @@ func TestUpgradeBesideTooOldMember(t *testing.T) {
 	inCluster(t, nil, func(c *Cluster, _ func(string, ...string) (any, error)) {
 		for _, name := range threeNodes {
 			c.add(name)
-			c.mustFault(t, "speak "+name+" 4 6", "start "+name)
+			c.mustFault(t, "speak "+name+" 4 7", "start "+name)
 			time.Sleep(5 * time.Second)
 		}
-		c.mustFault(t, "crash n1", "stop n2", "speak n1 7 8", "slow n1 n3 400ms 400ms")
+		c.mustFault(t, "crash n1", "stop n2", "speak n1 8 9", "slow n1 n3 400ms 400ms")
 		setFormat3(t, c.Node("n1"))
 		before := readDataDir(t, c.Node("n1"))
 		if err := c.Start("n1"); err == nil || !strings.Contains(err.Error(), "upgrade all members to "+peer.OldestRelease) {
@@ -80,7 +80,7 @@ func setFormat3(t *testing.T, n *Node) {
 }
 
 // After an offline upgrade, a member that stays down is still listed with protocol version 3. The
-// features of version 7 do not wait for it, so the format that they need must not either.
+// features of version 8 do not wait for it, so the format that they need must not either.
 func TestOfflineUpgradeRaisesTheFormat(t *testing.T) {
 	inCluster(t, nil, func(c *Cluster, ask func(string, ...string) (any, error)) {
 		for _, name := range threeNodes {
@@ -88,14 +88,14 @@ func TestOfflineUpgradeRaisesTheFormat(t *testing.T) {
 			c.mustFault(t, "speak "+name+" 2 3", "start "+name)
 			time.Sleep(5 * time.Second)
 		}
-		c.mustFault(t, "stop n1", "stop n2", "stop n3", "speak n1 7 8", "speak n2 7 8")
+		c.mustFault(t, "stop n1", "stop n2", "stop n3", "speak n1 8 9", "speak n2 8 9")
 		setFormat3(t, c.Node("n1"))
 		c.mustFault(t, "start n1", "start n2")
 		time.Sleep(15 * time.Second)
 		if _, err := ask("n1", "HSETEX", "h", "EX", "100", "FIELDS", "1", "f", "v"); err != nil {
 			t.Fatal(err)
 		}
-		if text := readDataDir(t, c.Node("n1"))["DYNARING"]; !strings.HasSuffix(text, "format 7\n") {
+		if text := readDataDir(t, c.Node("n1"))["DYNARING"]; !strings.HasSuffix(text, "format 8\n") {
 			t.Errorf("the directory says %q", text)
 		}
 	})

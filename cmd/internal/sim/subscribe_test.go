@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // takeMessages returns the payloads that a subscriber has received since the last call.
@@ -81,7 +83,7 @@ func TestSubscriptionInAnotherSite(t *testing.T) {
 // Messages, events and invalidations pass between all nodes of two releases, and from a node's first write on.
 func TestListenersDuringUpgrade(t *testing.T) {
 	names := []string{"n1", "n2", "n3", "n4"}
-	inClusterWith(t, Options{Seed: 1, Older: 7}, names, func(c *Cluster, _ func(string, ...string) (any, error)) {
+	inClusterWith(t, Options{Seed: 1, Older: peer.Oldest}, names, func(c *Cluster, _ func(string, ...string) (any, error)) {
 		succeed(t, c.AwaitSettled())
 		newTracker(t, c, "n1", "CONFIG SET notify-keyspace-events K$")
 		for _, at := range names {

@@ -29,11 +29,6 @@ var trimCommands = []command.Command{
 		Class: command.RMW, Kind: version.Stream, Needs: xTrimProjection, Parse: parseXTrim, Handler: xTrim,
 		StepHandler: xTrimStep,
 	},
-	{
-		Spec: spec.Spec{Name: command.TrimSome, Arity: -4}, Internal: true,
-		Class: command.RMW, Kind: version.Stream, Needs: xTrimProjection, Parse: parseXTrim, Handler: xTrim,
-		Event: command.EventNamed("xtrim"),
-	},
 }
 
 const (
@@ -255,9 +250,6 @@ func parseXTrimArgs(args [][]byte) (t trimArgs, err error) {
 	_, err = t.parse(args, func(int) (taken int, done bool, err error) { return 0, false, nil })
 	if err == nil && !t.byLen && !t.byID {
 		err = errNoTrim
-	}
-	if string(args[0]) == command.TrimSome {
-		t.step = command.MaxStep
 	}
 	return t, err
 }

@@ -49,9 +49,6 @@ func TestUsageSurvivesItsEncoding(t *testing.T) {
 		if got, ok := decodeReport(u.Node, body); ok != (u.Bytes >= 0) || got != sent {
 			t.Fatalf("decoded %+v, %v", got, ok)
 		}
-		if got, ok := decodeReport(u.Node, body[:len(body)-2]); ok != (u.Bytes >= 0) || got != (report{Usage: u}) {
-			t.Fatalf("from the previous release, %+v became %+v", u, got)
-		}
 		if _, ok := decodeReport(u.Node, body[:len(body)-1]); ok {
 			t.Fatal("a truncated usage is accepted")
 		}

@@ -50,7 +50,7 @@ type Poller struct {
 // report is a usage on its way. Announcements and the answers to polls can overtake each other, so a process numbers them.
 type report struct {
 	maxdata.Usage
-	process, serial uint64 // 0 before peer.VersionHealth
+	process, serial uint64
 }
 
 func (r report) isOlderThan(o report) bool { return r.process == o.process && r.serial < o.serial }
@@ -105,13 +105,11 @@ func (r *refusalLog) observe(now time.Time, s *maxdata.Settings, usage func() ma
 }
 
 // gatherUsage returns the latest usage of this node, and of the members that are up. It asks the given members, and
-// those that are too old to announce their usage, and leaves out any of them that does not answer.
+// leaves out any of them that does not answer.
 func (p *Poller) gatherUsage(ctx context.Context, wanted []string) []maxdata.Usage {
 	m := p.Mesh
 	up := slices.DeleteFunc(m.Others(m.View().Ring), func(name string) bool { return !m.Peers.Up(name) })
-	ask := slices.DeleteFunc(slices.Clone(up), func(name string) bool {
-		return !slices.Contains(wanted, name) && m.Peers.Speaks(name, peer.VersionHealth)
-	})
+	ask := slices.DeleteFunc(slices.Clone(up), func(name string) bool { return !slices.Contains(wanted, name) })
 	answers := m.Ask(ctx, ask, peer.KindUsage, nil, pollTimeout)
 	nodes, reports := []maxdata.Usage{p.pollSelf().Usage}, make(map[string]report, len(up))
 	for _, name := range up {
@@ -189,9 +187,7 @@ func flagIf(set bool, flag uint64) uint64 {
 func decodeReport(node string, body []byte) (out report, ok bool) {
 	r := codec.Read(body)
 	bytes, flags := int64(r.Uint()), r.Uint()
-	if len(r.Rest) > 0 {
-		out.process, out.serial = r.Uint(), r.Uint()
-	}
+	out.process, out.serial = r.Uint(), r.Uint()
 	out.Usage = maxdata.Usage{
 		Node: node, Bytes: bytes,
 		Counting: flags&flagCounting != 0, Exhausted: flags&flagExhausted != 0, CatchingUp: flags&flagCatchingUp != 0,

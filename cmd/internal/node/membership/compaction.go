@@ -9,7 +9,6 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
@@ -24,7 +23,6 @@ const (
 // does it, and a rival does no harm. Confirmations add up, so the members need never be up all at once.
 type Compactor struct {
 	Mesh   *mesh.Mesh
-	Gate   *upgrade.Gate
 	Logger *slog.Logger
 
 	prefix    ring.Prefix
@@ -45,7 +43,7 @@ func (c *Compactor) compactIfDue(ctx context.Context) error {
 	v := c.Mesh.View()
 	members := v.Ring.Everyone()
 	precedes := func(m ring.Member) bool { return m.Name < c.Mesh.Self && v.Alive[m.Name] }
-	if slices.ContainsFunc(members, precedes) || !c.Gate.Upgraded(peer.VersionSnapshot) {
+	if slices.ContainsFunc(members, precedes) {
 		return nil
 	}
 	if c.confirmed == nil || !v.History.HasPrefix(c.prefix) {
@@ -62,7 +60,6 @@ func (c *Compactor) compactIfDue(ctx context.Context) error {
 	if err != nil || c.Mesh.View().History != v.History { // there may be another member to ask
 		return err
 	}
-	c.Gate.Require(peer.VersionSnapshot)
 	return c.Mesh.Gossip.Add(snapshot)
 }
 

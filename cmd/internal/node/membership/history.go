@@ -22,8 +22,8 @@ const (
 
 // PullHistory merges the membership history of a peer that this node has just connected to. Owners
 // may have changed while the two were disconnected, and this node would still ask the old ones.
-func (m *Manager) PullHistory(version peer.Version, ask mesh.AskFunc) error {
-	history, err := ask(peer.KindGreet, greeting(m.opt.Mesh.View().History, version >= peer.VersionSummary))
+func (m *Manager) PullHistory(ask mesh.AskFunc) error {
+	history, err := ask(peer.KindGreet, m.opt.Mesh.View().History.Summary().Encode())
 	if err != nil || len(history) == 0 {
 		return err
 	}
@@ -33,15 +33,8 @@ func (m *Manager) PullHistory(version peer.Version, ask mesh.AskFunc) error {
 	return err
 }
 
-// greeting returns a KindGreet request: the history's summary, or only its digest.
-func greeting(h *ring.History, withSummary bool) []byte {
-	if withSummary {
-		return h.Summary().Encode()
-	}
-	return binary.LittleEndian.AppendUint64(nil, h.Digest())
-}
-
-// ServeGreet answers PullHistory with the events that the sender may lack.
+// ServeGreet answers PullHistory with the events that the sender may lack. 0.13.0 sends a digest instead of
+// a summary while it does not know the release of some member.
 func (m *Manager) ServeGreet(req *peer.Request) {
 	h := m.opt.Mesh.View().History
 	if len(req.Body) == 8 && binary.LittleEndian.Uint64(req.Body) == h.Digest() {
@@ -55,7 +48,7 @@ func (m *Manager) ServeGreet(req *peer.Request) {
 func (m *Manager) pullHistories(ctx context.Context) error {
 	v := m.opt.Mesh.View()
 	up := slices.DeleteFunc(m.opt.Mesh.Others(v.Ring), func(name string) bool { return !m.opt.Mesh.Peers.Up(name) })
-	request := greeting(v.History, v.Speaks(uint8(peer.VersionSummary)))
+	request := v.History.Summary().Encode()
 	// Members with the same history send nothing. Gossip delivers the histories of members that
 	// do not answer.
 	for _, history := range m.opt.Mesh.Ask(ctx, up, peer.KindGreet, request, mesh.AskTimeout) {

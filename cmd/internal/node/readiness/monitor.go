@@ -174,20 +174,18 @@ func (m *Monitor) otherSentinels() (names []string) {
 	return names
 }
 
-// publish puts this node's heartbeat, and the Sentinel's news, into its health checks, and returns them.
-func (m *Monitor) publish() (said []byte) {
+// publish puts this node's heartbeat, and the Sentinel's news, into its health checks.
+func (m *Monitor) publish() {
 	m.update(func(t *tracker) { // under the mutex, or an older heartbeat could replace a newer one
-		said = m.opts.Sentinel.AppendNews(t.own.encode())
-		m.opts.Mesh.Outliers.SetReadiness(said)
+		m.opts.Mesh.Outliers.SetReadiness(m.opts.Sentinel.AppendNews(t.own.encode()))
 	})
-	return said
 }
 
 // Tell sends this node's heartbeat, and the Sentinel's news, to other nodes at once.
 func (m *Monitor) Tell(ctx context.Context, nodes []string) {
 	ctx, cancel := context.WithTimeout(ctx, tellTimeout)
 	defer cancel()
-	m.tellOlderNodes(ctx, nodes, m.publish())
+	m.publish()
 	m.opts.Mesh.Outliers.Announce(ctx, nodes)
 }
 
@@ -275,7 +273,6 @@ func (m *Monitor) view(ready []string) (v sentinel.View) {
 		default:
 			v.Peers = append(v.Peers, n)
 		}
-		v.OlderPeers = v.OlderPeers || peer.Version(meta.Newest) < peer.VersionHealth // votes travel in health checks
 		// A node that is cut off would see its peers fall silent one after the other, and move
 		// its subscribers from each to the next.
 		if slices.Contains(ready, n.Name) && (selfReady || m.opts.Mesh.Up(cluster, n.Name)) {

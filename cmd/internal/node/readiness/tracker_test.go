@@ -141,11 +141,3 @@ func TestCutOffNodeNeverNamesOnlyItself(t *testing.T) {
 		}
 	}
 }
-
-// A node of 0.12.0 that has hidden from older Sentinels does so until it restarts.
-func TestHiddenNodeIsReady(t *testing.T) {
-	t.Parallel()
-	if h, _ := decodeOlderHeartbeat([]byte{byte(Impaired), flagHidden}); h.level != Ready {
-		t.Errorf("it is read as %+v", h)
-	}
-}

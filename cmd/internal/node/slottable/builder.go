@@ -9,14 +9,12 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator"
-	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/mesh"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // watchInterval is how often Watch looks for changes.
@@ -26,7 +24,6 @@ const watchInterval = 250 * time.Millisecond
 type Builder struct {
 	Mesh        *mesh.Mesh
 	Coordinator *coordinator.Coordinator // knows the members' health
-	Gate        command.Gate
 	Replica     *replica.Replica
 	Now         func() time.Time
 
@@ -109,7 +106,7 @@ func (b *Builder) isCurrent(v *gossip.View) bool {
 			return false
 		}
 	}
-	return last.upgraded == b.Gate.Upgraded(peer.VersionShards)
+	return true
 }
 
 func (b *Builder) rebuild() {
@@ -131,7 +128,7 @@ func (b *Builder) rebuild() {
 }
 
 func (b *Builder) observe(v *gossip.View) state {
-	s := state{view: v, upgraded: b.Gate.Upgraded(peer.VersionShards)}
+	s := state{view: v}
 	for _, m := range v.Ring.Members() {
 		s.health = append(s.health, b.Coordinator.Health(m.Name))
 	}

@@ -16,9 +16,8 @@ import (
 
 // state is what a slot table is built from.
 type state struct {
-	view     *gossip.View
-	health   []route.Health // in the order of the ring's members
-	upgraded bool           // all nodes list replica ports, and announce their stops
+	view   *gossip.View
+	health []route.Health // in the order of the ring's members
 }
 
 // newTable builds the slot table that the member self serves, with its variants for plain and
@@ -58,7 +57,7 @@ func (s state) assignSlots(self string, nodes []topology.SlotNode, usable []rout
 			leader = self
 		}
 		r := topology.SlotRange{Range: span.Range, Leader: index[leader]}
-		if rank := slices.Index(p.Owners, self); rank > 0 && s.upgraded && len(p.Pending) == 0 && len(p.Groups) == 0 {
+		if rank := slices.Index(p.Owners, self); rank > 0 && len(p.Pending) == 0 && len(p.Groups) == 0 {
 			m, _ := s.view.Ring.Member(leader)
 			r.Outranked = !m.Leaving && slices.Contains(p.Owners[:rank], leader)
 		}
@@ -73,9 +72,7 @@ func (s state) assignSlots(self string, nodes []topology.SlotNode, usable []rout
 		ranges = append(ranges, r)
 	}
 	t := topology.NewSlotTable(nodes, index[self], ranges)
-	if s.upgraded {
-		t.AssignReplicas()
-	}
+	t.AssignReplicas()
 	return t
 }
 

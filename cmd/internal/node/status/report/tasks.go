@@ -49,7 +49,7 @@ func (s Status) addTasks(out *Findings) {
 			out.do("under a fifth of the disk is free at %s", at).advise("enlarge it, or add a node, before writes are refused")
 		case HistoryLong:
 			out.do("the history of members is over three quarters full at %s", at).
-				advise("at its limit, no node can join, leave or be removed. It is compacted once every member is upgraded and has answered: start or remove the members that are down")
+				advise("at its limit, no node can join, leave or be removed. It is compacted once every member has answered: start or remove the members that are down")
 		case NoReplicaPort:
 			out.do("a replica port could not be opened at %s", at).
 				advise("the log says why. Free the port or set --replica-addr or --cluster-replica-addr, and restart")
