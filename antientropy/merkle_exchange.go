@@ -298,6 +298,15 @@ func (e *Exchange) CompareSoon(slot uint16) {
 	e.wakeUp()
 }
 
+// CompareAllSoon schedules all slots for immediate comparison, even those that are not quiet.
+func (e *Exchange) CompareAllSoon() {
+	now := e.store.Uptime()
+	e.mu.Lock()
+	e.schedule.requestFull(now)
+	e.mu.Unlock()
+	e.wakeUp()
+}
+
 // ServeCompare answers a KindCompare request once all slots of this node have been compared with all
 // other owners, and fails it if that takes too long, perhaps because an owner is down.
 func (e *Exchange) ServeCompare(req *peer.Request) { e.serveCompare(req) }

@@ -22,6 +22,9 @@ func (s *Sites) ServePull(ctx context.Context, req *peer.Request, body []byte) {
 	s.exchange.ServePull(ctx, req, body)
 }
 
+// CompareAllSoon schedules all slots for immediate comparison with the other sites.
+func (s *Sites) CompareAllSoon() { s.exchange.CompareAllSoon() }
+
 // partners returns the slots that this node compares with each node of another site: the first owners
 // that are up compare a slot. A site that is loading is left to its transition.
 func (s *Sites) partners(r *ring.Ring) map[string][]uint16 {

@@ -76,6 +76,8 @@ func (o operator) Init(context.Context) (any, error) {
 	return "the cluster c1 is there: n1, n2, n3", nil
 }
 
+func (o operator) StartCompare() error { return nil }
+
 func (o operator) Settled(context.Context) (any, error) { return []any{0, "n2 does not answer"}, nil }
 
 func (o operator) Change(_ context.Context, m gossip.Change) error {

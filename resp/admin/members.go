@@ -29,6 +29,7 @@ type Operator interface {
 	Init(context.Context) (any, error)
 	Status(context.Context, *acl.User) (any, error)
 	Settled(context.Context) (any, error)
+	StartCompare() error
 	History(context.Context) (any, error)
 	Ring(context.Context) (any, error)
 	// Explain tells where a key is, or one field of a collection, unless field is nil.

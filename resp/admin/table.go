@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/dispatch"
 )
@@ -403,6 +404,14 @@ func (a *Admin) Commands() []dispatch.Command {
 				Summary: "Tell whether all replicas agree, and if not why", Cost: spec.AllNodes,
 			},
 			Run: askNode(a.opts.Node.Settled),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster|compare", Group: "cluster", Since: spec.Own, Arity: 2,
+				Flags: "loading stale", ACL: "admin dangerous",
+				Summary: "Have all replicas begin to compare their data now", Cost: spec.AllNodes,
+			},
+			Run: func(*dispatch.Caller, [][]byte) any { return replyOrError(proto.OK, a.opts.Node.StartCompare()) },
 		},
 		{
 			Spec: spec.Spec{

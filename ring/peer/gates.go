@@ -3,3 +3,8 @@ package peer
 // This file lists every gate: the version that introduced something which older nodes do not
 // understand. When Oldest reaches a version, delete its gates, and the compiler shows the code
 // that can go.
+
+// What version 9 introduced.
+const (
+	VersionStartCompare Version = 9 // KindStartCompare
+)

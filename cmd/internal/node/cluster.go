@@ -116,6 +116,7 @@ func (c cluster) Status(ctx context.Context, user *acl.User) (any, error) {
 }
 
 func (c cluster) Settled(ctx context.Context) (any, error) { return c.n.status.Settled(ctx) }
+func (c cluster) StartCompare() error                      { return c.n.status.StartCompare() }
 func (c cluster) History(ctx context.Context) (any, error) { return c.n.status.History(ctx) }
 func (c cluster) Ring(ctx context.Context) (any, error)    { return c.n.status.Ring(ctx) }
 

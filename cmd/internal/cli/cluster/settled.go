@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -79,15 +80,23 @@ func starting(err error) bool {
 type settledCheck func(ctx context.Context, client *redis.Client) ([]string, error)
 
 // caughtUpTo returns a check that every write before moment has reached its owners. While
-// clients write, only this check can succeed.
+// clients write, only this check can succeed. The owners compare a slot that is never quiet only twice a
+// minute, so the check asks for a comparison once it waits for nothing else. The request may be lost, so
+// it is repeated with exponential backoff.
 func caughtUpTo(moment time.Time, thisSite bool) settledCheck {
+	compareAt := settledEvery // an age; the lag cannot show that an earlier comparison began after the moment
 	return func(ctx context.Context, client *redis.Client) ([]string, error) {
 		age := time.Since(moment)
 		s, err := fetchStatus(ctx, client)
 		if thisSite {
 			s.Sites = nil
 		}
-		return s.Backlog(age), err
+		reasons := s.Backlog(age)
+		if len(reasons) > 0 && age >= compareAt && len(s.Backlog(math.MaxInt64)) == 0 {
+			compareAt = 2*age + time.Second
+			client.Do(ctx, "DCLUSTER", "COMPARE") // if 0.13.0 or an ACL refuses, the wait is only longer
+		}
+		return reasons, err
 	}
 }
 
