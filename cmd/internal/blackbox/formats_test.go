@@ -28,6 +28,7 @@ var olderFormats = []struct {
 	{"format5", protocol5, hasFieldExpiry, "7.4"},
 	{"format6", protocol6, hasRenewals, "7.4"},
 	{"format7", protocol7, hasRenewals, "7.4"},
+	{"format8", protocol8, hasSiblingRows, "7.4"},
 }
 
 // The formats that this program and the previous release write.
@@ -42,6 +43,7 @@ const (
 	hasLists                // and sorted sets, streams and functions
 	hasFieldExpiry          // and members that are stored under truncated keys
 	hasRenewals             // and rules, runs, and long strings whose values have rows of their own
+	hasSiblingRows          // for the values of long siblings
 )
 
 var remake = flag.Bool("remake", false, "write testdata/directories anew, with the programs of the older formats")
@@ -90,6 +92,10 @@ func (s *server) store(has features) {
 	}
 	if has >= hasRenewals {
 		s.storeRenewals()
+	}
+	if has >= hasSiblingRows {
+		s.do("DPUT", "long siblings", storedString+"a")
+		s.do("DPUT", "long siblings", storedString+"b")
 	}
 }
 
@@ -179,6 +185,20 @@ func (s *server) wantLists() (keys int) {
 	return 7
 }
 
+// wantSiblingValues checks the sorted values of a key's siblings.
+func (s *server) wantSiblingValues(key string, want ...string) {
+	s.t.Helper()
+	_, siblings := s.dget(key)
+	var got []string
+	for _, sibling := range siblings {
+		got = append(got, sibling.value)
+	}
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
+		s.t.Errorf("%s: the siblings are %.20q", key, got)
+	}
+}
+
 // wantStored checks that the node has what store wrote.
 func (s *server) wantStored(has features) {
 	s.t.Helper()
@@ -191,10 +211,10 @@ func (s *server) wantStored(has features) {
 	want(in2100, "PEXPIRETIME", "lasts")
 	want(0, "EXISTS", "expired", "deleted")
 	want(8, "GET", "count")
-	_, siblings := s.dget("siblings")
-	slices.SortFunc(siblings, func(a, b sibling) int { return strings.Compare(a.value, b.value) })
-	if len(siblings) != 2 || siblings[0].value != "a" || siblings[1].value != "b" {
-		s.t.Errorf("the siblings are %v", siblings)
+	s.wantSiblingValues("siblings", "a", "b")
+	if has >= hasSiblingRows {
+		keys++
+		s.wantSiblingValues("long siblings", storedString+"a", storedString+"b")
 	}
 	if has >= hasFieldExpiry {
 		want([]int{in2100, -1}, "HPEXPIRETIME", "small hash", "FIELDS", 2, "f", "n")
@@ -302,7 +322,7 @@ func (s *server) hasFormat(format int) func() error {
 func TestOfflineUpgrade(t *testing.T) {
 	t.Parallel()
 	t.Run("protocol3", func(t *testing.T) { testOfflineUpgrade(t, protocol3, hasLists, "7.0") })
-	t.Run("protocol6", func(t *testing.T) { testOfflineUpgrade(t, protocol6, hasRenewals, "7.4") })
+	t.Run("protocol7", func(t *testing.T) { testOfflineUpgrade(t, protocol7, hasRenewals, "7.4") })
 }
 
 func testOfflineUpgrade(t *testing.T, commit string, has features, announces string) {

@@ -137,7 +137,7 @@ func versionsSeen(ops []op) string {
 // A node that speaks no protocol version in common with the cluster is told to upgrade one release at a time.
 func TestTooOldNodeIsRefused(t *testing.T) {
 	t.Parallel()
-	program, c := binaryOf(t, protocol6), newCluster(t, 3, "--n", "2")
+	program, c := binaryOf(t, protocol7), newCluster(t, 3, "--n", "2")
 	old := c.n(3)
 	old.program, c.nodes = program, c.nodes[:2]
 	c.found()
