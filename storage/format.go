@@ -40,7 +40,7 @@ const (
 	// FormatSiblingRows is the first format in which the values of siblings may have rows of their own (long_strings.go).
 	FormatSiblingRows = 8
 
-	// Format is the newest format, which new directories have.
+	// Format is the newest format. A release that stores no new bytes keeps it.
 	Format = 8
 
 	adviceOlder = "replace one node after the other: move its directory away, start it with an empty one, under its name and with --join, " +
@@ -81,8 +81,8 @@ func (s *Store) writeFormat(format int) error {
 }
 
 // loadFormat makes sure that this program reads the directory, and turns an empty directory into a
-// data directory.
-func (s *Store) loadFormat() error {
+// data directory of maxFormat.
+func (s *Store) loadFormat(maxFormat int) error {
 	content, err := readMarker(s.fs, s.dir, formatFile)
 	if err != nil {
 		return err
@@ -91,9 +91,13 @@ func (s *Store) loadFormat() error {
 		if err := checkEmpty(s.fs, s.dir); err != nil {
 			return err
 		}
-		return s.writeFormat(Format)
+		return s.writeFormat(maxFormat)
 	}
 	format, err := parseFormat(content)
+	if format > maxFormat {
+		return fmt.Errorf("%w: it is in format %d already, and the release that --compatible-with names reads formats up to %d; "+
+			"start without that flag, or restore a backup into a new cluster to go back", ErrFormat, format, maxFormat)
+	}
 	s.format.Store(int32(format))
 	return err
 }

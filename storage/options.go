@@ -54,6 +54,9 @@ type Options struct {
 	// (vacuum.go); 0: only when enough else is written, or the disk is full.
 	Reclaim time.Duration
 
+	// MaxFormat is the format of a new directory, and the newest that Open accepts; 0: Format.
+	MaxFormat int
+
 	// NewActor gives the directory a new actor, which an old copy needs: see Store.Copied.
 	NewActor bool
 
@@ -106,6 +109,9 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	if o.BlobBytes <= 0 {
 		o.BlobBytes = DefaultBlobBytes
+	}
+	if o.MaxFormat <= 0 {
+		o.MaxFormat = Format
 	}
 	if o.Tables <= 0 {
 		o.Tables = defaultTables

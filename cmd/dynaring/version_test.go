@@ -4,6 +4,9 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/ring/upgrade"
 )
 
 func TestNameVersion(t *testing.T) {
@@ -32,5 +35,15 @@ func TestUpgradePageHasTheRelease(t *testing.T) {
 	}
 	if row := "\n| " + strings.TrimSpace(release) + " |"; !strings.Contains(string(page), row) {
 		t.Errorf("the table of releases has no row %q", row)
+	}
+}
+
+func TestGateKnowsTheReleases(t *testing.T) {
+	t.Parallel()
+	if this, previous := upgrade.ReleaseOf(strings.TrimSpace(release)), upgrade.ReleaseOf(peer.OldestRelease); this != upgrade.ThisRelease || previous != upgrade.PreviousRelease {
+		t.Errorf("ring/upgrade/release.go must name %s and %s", this, previous)
+	}
+	if peer.Newest != peer.Oldest+1 {
+		t.Error("each release needs a protocol version of its own, or --compatible-with holds nothing")
 	}
 }

@@ -1,16 +1,12 @@
 package upgrade
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"sync/atomic"
-	"time"
 
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
@@ -64,52 +60,6 @@ func (g *Gate) Raised() <-chan struct{} { return g.raised }
 
 // RequiredVersion returns the version that new members have to speak. Gossip spreads it, and keeps it across restarts.
 func (g *Gate) RequiredVersion() uint8 { return uint8(g.required.Load()) }
-
-// formats maps each protocol version to the format of the data directory that its features need.
-var formats = map[peer.Version]int{8: storage.FormatSiblingRows}
-
-// RaiseToOldestFormat gives the data directory at least the format of [peer.Oldest]. That version's
-// features have no gates, so a node must do this before it serves, whatever it knows of the members.
-func RaiseToOldestFormat(store *storage.Store) error {
-	if store.IsReadOnly() {
-		return nil
-	}
-	return store.RaiseFormat(formats[peer.Oldest])
-}
-
-// allowedFormat returns the newest format that all members can open; 0 if that is none of formats.
-func (g *Gate) allowedFormat() (allowed int) {
-	for version, format := range formats {
-		if g.Upgraded(version) {
-			allowed = max(allowed, format)
-		}
-	}
-	return allowed
-}
-
-// RaiseFormat keeps the data directory at the format of the oldest member's release, until it has the
-// newest. That release can open the directory meanwhile, so that a rolling upgrade can be rolled back.
-func (g *Gate) RaiseFormat(ctx context.Context, store *storage.Store, log *slog.Logger) error {
-	for store.Format() < storage.Format {
-		changed, retry := g.mesh.Gossip.Changed(), (<-chan time.Time)(nil)
-		if format := g.allowedFormat(); format > store.Format() {
-			err := store.RaiseFormat(format)
-			if err == nil {
-				log.Info("all members are upgraded: the data directory has a new format, which the previous release refuses", "format", format)
-				continue
-			}
-			log.Warn("cannot raise the format of the data directory yet", "err", err)
-			retry = time.After(time.Minute)
-		}
-		select {
-		case <-changed:
-		case <-retry:
-		case <-ctx.Done():
-			return nil
-		}
-	}
-	return nil
-}
 
 // CommonVersion returns the highest version that all members speak.
 func CommonVersion(v *gossip.View) int {

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/ring/upgrade"
 )
 
 // Deps are what a node needs from outside: time, disk and network. The zero value means
@@ -49,6 +50,9 @@ type Deps struct {
 	// Speaks is the range of peer protocol versions that the node supports; zero: that of this
 	// program. Another range makes it act as a node of another release.
 	Speaks peer.Range
+	// PreviousFormat is the data format of the previous release; 0: the real one. A lower one makes
+	// the node act as a release that stores new bytes.
+	PreviousFormat int
 	// Knobs are the thresholds and the switches of fast paths; zero: the defaults.
 	Knobs knobs.Knobs
 	// RowCacheBytes is the size of the cache of rows; 0: half of Config.CacheBytes. Simulated nodes hold
@@ -72,6 +76,9 @@ func (d Deps) complete() Deps {
 	}
 	if d.Speaks == (peer.Range{}) {
 		d.Speaks = peer.Range{Oldest: peer.Oldest, Newest: peer.Newest}
+	}
+	if d.PreviousFormat == 0 {
+		d.PreviousFormat = upgrade.PreviousFormat
 	}
 	if d.FS == nil {
 		d.FS, d.Reclaim = vfs.Default, reclaimAfter

@@ -134,6 +134,9 @@ func New(ctx context.Context, cfg config.Config, deps Deps, log *slog.Logger) (*
 		cfg: cfg, deps: deps.complete(), log: log, bound: maxdata.NewMonitor(),
 		ready: make(chan struct{}), clusterViewStart: make(chan clusterView, 1), fatal: make(chan error, 1), shutdown: make(chan struct{}, 1),
 	}
+	if cfg.HoldsUpgrade() {
+		n.deps.Speaks.Newest = n.deps.Speaks.Oldest
+	}
 	n.hostLock = identity.NewHostLock(n.deps.Hold)
 	n.clusterTime = clustertime.New(n.deps.Now)
 	n.deps.Now = n.clusterTime.Now

@@ -68,6 +68,8 @@ type Options struct {
 	// Older, if not 0, makes every second node start as an earlier release, which speaks the
 	// peer protocol up to this version. Such a node is upgraded at its first restart.
 	Older peer.Version
+	// PreviousFormat is [node.Deps.PreviousFormat].
+	PreviousFormat int
 	// Listed is how many nodes, n1 and so on, are listed in the --join of every node. They
 	// wait for an Init. 0: the first node founds the cluster.
 	Listed int
@@ -208,7 +210,7 @@ func (c *Cluster) run(n *Node) error {
 		Now: n.now, Speaks: n.speaks, FS: n.Disk.FS(), Listen: host.Listen, Dial: host.Dial,
 		Gossip: func(addr string) (memberlist.Transport, error) { return host.Gossip(addr) },
 
-		CrashOnPanic: true, Knobs: k,
+		CrashOnPanic: true, Knobs: k, PreviousFormat: c.opts.PreviousFormat,
 	}
 	if !c.opts.RealCaches && (c.opts.Seed+uint64(slices.Index(c.order, n.Name)))%3 != 0 {
 		deps.RowCacheBytes = tinyCache

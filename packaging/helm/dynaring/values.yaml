@@ -14,6 +14,10 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []            # names of Secrets
 
+# The release that you upgrade from (--compatible-with), in quotes, such as "0.13". While it is set,
+# `helm rollback` can take the upgrade back. Set it to "" to finish the upgrade.
+compatibleWith: ""
+
 # The name of the StatefulSet and of the clients' Service. Default: the release's name, with
 # "-dynaring" unless it contains that.
 fullnameOverride: ""

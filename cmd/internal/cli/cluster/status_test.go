@@ -88,7 +88,8 @@ func TestPipeIsNoTerminal(t *testing.T) {
 func TestOlderNodeDoesNotSayAllIsWell(t *testing.T) {
 	t.Parallel()
 	for changes, want := range map[string]string{
-		"": "", "n1 protocol 3-5": "", "n3 protocol 3-5": "n3", "n2 protocol 3-5\nn2 down\nn3 protocol 10": "n3",
+		"": "", "n1 version 0.10.0": "", "n3 version 0.10.0+devel": "n3", "n2 version 0.10.0\nn2 down\nn3 version 1.0.0": "n3",
+		"n3 version 0.9.1": "", "n1 protocol 3": "", // a patch, and --compatible-with
 	} {
 		s := madeUpStatus(t, 3, changes)
 		newer, _ := s.NewerMember()

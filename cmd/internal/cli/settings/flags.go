@@ -37,7 +37,7 @@ var Groups = []cli.FlagGroup{
 	{Title: "TLS for clients", Flags: []string{"tls-addr", "tls-cluster-addr", "tls-cluster-replica-addr", "tls-sentinel-addr", "tls-replica-addr", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
 		"tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-auth-clients-user"}},
 	{Title: "Limits (beyond them: a clear error)", Flags: []string{"timeout", "max-clients", "request-memory", "max-value", "max-key", "max-siblings", "databases"}},
-	{Title: "The process", Flags: []string{"config", "log-level", "redis-config", "announce-redis-7-0"}},
+	{Title: "The process", Flags: []string{"config", "log-level", "redis-config", "announce-redis-7-0", "compatible-with"}},
 }
 
 // Register defines the flags of serve on fs, with their defaults.
@@ -125,6 +125,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 
 	fs.StringVar(&s.File, "config", "", "`FILE` TOML, in which every flag may be a key; or a redis.conf:\nRedis's lines, and the flags for Sentinel, TLS for clients,\nusers, backups, --addr-mode, --http-auth, --peer-tls-transition,\n--pipeline-order and --request-memory")
 	fs.Var((*parameters)(&c.RedisConfig), RedisConfigFlag, "`LINE` of redis.conf: a parameter of CONFIG SET that has no flag\n(may be repeated)")
+	fs.StringVar(&c.CompatibleWith, "compatible-with", "", "`RELEASE` keep its peer protocol and data format, so that an\nupgrade from it can be taken back")
 	fs.BoolVar(&c.Redis70, "announce-redis-7-0", false, "XINFO and CLIENT INFO keep the fields of Redis 7.0, as go-redis\nbefore 9.2 needs, whatever announce-redis-version says")
 	fs.TextVar(&c.LogLevel, "log-level", slog.LevelInfo, "`LEVEL` of the log: debug, info, warn or error")
 }

@@ -172,6 +172,20 @@ func TestValuesBecomeFlags(t *testing.T) {
 	}
 }
 
+// Without the value there is no such flag, which an image of 0.13.0 would refuse.
+func TestCompatibleWith(t *testing.T) {
+	t.Parallel()
+	if args := render(t, "--set=compatibleWith=0.13").nodeContainer().Args; !slices.Contains(args, "--compatible-with=0.13") {
+		t.Errorf("with the value: %q", args)
+	}
+	if args := render(t).nodeContainer().Args; strings.Contains(strings.Join(args, " "), "compatible-with") {
+		t.Errorf("without the value: %q", args)
+	}
+	if output, err := runHelm(t, "template", chartDir, "--set=compatibleWith=latest"); err == nil || !strings.Contains(output, "compatibleWith") {
+		t.Errorf("with a value that is no release: %v, %q", err, output)
+	}
+}
+
 func TestMemoryFollowsTheCache(t *testing.T) {
 	t.Parallel()
 	for values, want := range map[string]string{

@@ -22,6 +22,7 @@ import (
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -140,6 +141,9 @@ type Config struct {
 	RedisConfig []admin.Parameter
 	// The flags that seed the cluster's bound on data, as CONFIG SET takes them; "": not given.
 	MaxData, MaxMemoryPolicy, EvictDatabases string
+
+	// CompatibleWith is the release whose peer protocol and data format the node keeps; "": its own.
+	CompatibleWith string
 
 	// Version is what INFO and STATUS report as dynaring_version.
 	Version string
@@ -272,6 +276,7 @@ func (c Config) Validate() error {
 		c.validateRing(),
 		c.validateLimits(),
 		c.validateSecurity(),
+		upgrade.CheckCompatibleWith(c.CompatibleWith),
 		c.Users.Validate(),
 		c.Backups.Validate(),
 		c.validateClientTLS(),
@@ -491,4 +496,9 @@ func (c Config) TLSFiles() certs.Files {
 		f.Host = c.AdvertiseHost
 	}
 	return f
+}
+
+// HoldsUpgrade reports whether the node keeps the peer protocol and the data format of the previous release.
+func (c Config) HoldsUpgrade() bool {
+	return upgrade.ReleaseOf(c.CompatibleWith) == upgrade.PreviousRelease
 }

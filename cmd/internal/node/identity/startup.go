@@ -120,7 +120,8 @@ func (c *check) askMembers(s *Startup, dir dirState) (answered bool, err error) 
 	ended := make(chan error, 1)
 	go func() { ended <- p.Run(ctx) }()
 	patience := checkTimeout
-	upgrades := peer.Version(dir.was.Newest) < o.Speaks.Newest
+	// With --compatible-with, an upgrade raises only the oldest version.
+	upgrades := peer.Version(dir.was.Newest) < o.Speaks.Newest || peer.Version(dir.was.Oldest) < o.Speaks.Oldest
 	if dir.old || upgrades && dir.oldest < o.Speaks.Oldest {
 		patience = takeoverGrace // an answer may take long, and too much depends on it
 	}

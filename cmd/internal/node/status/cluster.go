@@ -37,7 +37,7 @@ func (r *Reporter) Cluster(ctx context.Context, user *acl.User) (any, error) {
 		VersionsRead: divergence(found), Incompatible: incompatibilities(found),
 		Backup: backups.Summary(), BackupProblems: backups.Problems(), Sites: r.describeSites(v, everyone),
 		Stalls: stallsOf(everyone), Newcomers: newcomersOf(everyone), BlockedUDP: blockedUDP(everyone), NoPassword: lackingPassword(everyone),
-		Siblings: siblingsOf(everyone, user),
+		Siblings: siblingsOf(everyone, user), Upgrade: upgrade.DescribeProgress(v, r.Mesh.Self),
 	}
 	if cfg.Placement != ring.PlacementEqual {
 		s.Tokens = cfg.Tokens

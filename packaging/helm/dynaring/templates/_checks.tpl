@@ -7,6 +7,7 @@ flag that the chart sets itself. No message quotes a value.
 {{- $valueOf := dict
   "^(n|first-nodes)$" "copies"
   "^cache$" "cacheMiB"
+  "^compatible-with$" "compatibleWith"
   "^name$" "fullnameOverride"
   "^(join|advertise-host)$" "clusterDomain"
   "^site$" "site.name"

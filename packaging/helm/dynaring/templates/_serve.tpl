@@ -32,6 +32,9 @@ so that it never founds a cluster of its own.
 - --n={{ int .Values.copies }}
 - --data-dir=/var/lib/dynaring/data
 - --cache={{ int .Values.cacheMiB }}MiB
+{{- with .Values.compatibleWith }}
+- --compatible-with={{ . }}
+{{- end }}
 - --gossip-addr=0.0.0.0:7379
 - --http-addr=0.0.0.0:8379
 - --peer-addr=0.0.0.0:16379

@@ -6,7 +6,13 @@ import (
 )
 
 // Notes describe what an operator should know, although all may be well.
-func (s Status) Notes() []string { return append(s.tlsNotes(), s.siteNotes()...) }
+func (s Status) Notes() []string {
+	notes := append(s.tlsNotes(), s.siteNotes()...)
+	if s.Upgrade != "" {
+		notes = append(notes, s.Upgrade)
+	}
+	return notes
+}
 
 // tlsNotes describe a transition to or from TLS between nodes. They are no findings, because
 // operators wait for "All is well" between two nodes of that transition. After a day, it is a

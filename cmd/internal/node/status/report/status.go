@@ -1,6 +1,7 @@
 package report
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,6 +37,9 @@ type Status struct {
 
 	// Unscannable counts and names the slots of the own site that have fewer than R owners up.
 	Unscannable string `reply:"unscannable,omitzero"`
+
+	// Upgrade says which members of all sites hold an upgrade, and how to finish it. That is no problem, and so no finding.
+	Upgrade string `reply:"upgrade,omitzero"`
 
 	// Connection holds the flags by which a suggested command reaches the cluster, each after a
 	// space, as in " -a 10.0.0.1:6379". The caller sets it.
@@ -163,14 +167,18 @@ func (s Status) Member(name string) (_ Member, ok bool) {
 func (s Status) NewerMember() (newer Member, ok bool) {
 	self, isMember := s.Member(s.Self)
 	for _, m := range s.Members {
-		if isMember && answered(m) && newestProtocol(m) > newestProtocol(self) {
+		if isMember && answered(m) && m.Version != self.Version && slices.Compare(releaseOf(m), releaseOf(self)) > 0 {
 			return m, true
 		}
 	}
 	return Member{}, false
 }
 
-func newestProtocol(m Member) int {
-	n, _ := strconv.Atoi(m.Protocols[strings.IndexByte(m.Protocols, '-')+1:])
-	return n
+// releaseOf returns a member's major and minor version, and then its newest protocol, which orders builds without
+// a number. The protocol alone does not tell, because --compatible-with lowers it.
+func releaseOf(m Member) []int {
+	var major, minor int
+	_, _ = fmt.Sscanf(m.Version, "%d.%d", &major, &minor)
+	protocol, _ := strconv.Atoi(m.Protocols[strings.IndexByte(m.Protocols, '-')+1:])
+	return []int{major, minor, protocol}
 }
