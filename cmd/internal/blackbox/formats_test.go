@@ -31,8 +31,8 @@ var olderFormats = []struct {
 	{"format8", protocol8, hasSiblingRows, "7.4"},
 }
 
-// The formats that this program and the previous release write.
-const newestFormat, previousFormat = 8, 8
+// newestFormat is the format that this program writes.
+const newestFormat = 8
 
 // features is what a release can store. Each includes those before it.
 type features int

@@ -220,7 +220,14 @@ func (m *move) wantNothingLost(url string) {
 	if served := m.requests.Load(); counted < served || counted > served+m.doubtful {
 		t.Errorf("%d requests are counted (%v), but %d were served and %d have failed", counted, err, served, m.doubtful)
 	}
+	t.Logf("%d sessions", len(m.sessions))
+	m.wantAllJobsDone(url)
+}
 
+// wantAllJobsDone works the queue off, until every job that was added has run.
+func (m *move) wantAllJobsDone(url string) {
+	t := m.t
+	t.Helper()
 	waiting := len(m.jobs("added")) - len(m.jobs("done"))
 	defer m.startJobs(url, "drain")()
 	eventually(t, "every job is done", func() error {
@@ -230,5 +237,5 @@ func (m *move) wantNothingLost(url string) {
 		}
 		return nil
 	})
-	t.Logf("%d sessions, %d jobs, of which %d waited at the end", len(m.sessions), len(m.jobs("added")), waiting)
+	t.Logf("%d jobs, of which %d waited at the end", len(m.jobs("added")), waiting)
 }

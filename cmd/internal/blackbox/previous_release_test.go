@@ -15,6 +15,14 @@ import (
 // previousFile names the commit of the previous release.
 const previousFile = "cmd/internal/blackbox/testdata/previous"
 
+// The previous release, its data format and its peer protocol, and the protocol of this program.
+const (
+	previousRelease  = "0.13"
+	previousFormat   = 8
+	previousProtocol = 8
+	newestProtocol   = previousProtocol + 1
+)
+
 // The commits of earlier releases.
 const (
 	// protocol8 is release 0.13.0.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -21,9 +22,8 @@ type upgrade struct {
 	t    *testing.T
 	load *load
 
-	began int64 // the peer protocol version of the earlier release
-	spare bool  // there are more nodes than owners of a key: fallbacks keep hints
-	step  int   // how often interoperation has been checked
+	spare bool // there are more nodes than owners of a key: fallbacks keep hints
+	step  int  // how often interoperation has been checked
 	// hashes is the expected content of the hashes, by key. Each hash has a companion set with
 	// the names of its fields.
 	hashes map[string]map[string]string
@@ -53,30 +53,52 @@ func startUpgrade(t *testing.T, previous string, args ...string) *upgrade {
 			u.add(c.n(1+i%3), hash, fmt.Sprint("f", i), strings.Repeat("v", of.bytes))
 		}
 	}
-	u.began = u.commonVersion()
 	u.load = startLoad(t, u.labCluster)
 	u.load.during("all are of the previous release", calm/2)
 	return u
 }
 
+// holdFlag keeps a node compatible with the previous release.
+const holdFlag = "--compatible-with=" + previousRelease
+
+// install chooses the program of the node's next start, which has holdFlag only if that is among flags.
+func (s *server) install(program string, flags ...string) {
+	kept := slices.DeleteFunc(slices.Clone(s.args), func(arg string) bool { return arg == holdFlag })
+	s.program, s.args = program, append(kept, flags...)
+}
+
+// wantUpgradeState waits until all members speak a version, and the node's status has a note on the upgrade
+// that matches a pattern.
+func (s *server) wantUpgradeState(version int64, pattern string) {
+	s.t.Helper()
+	eventually(s.t, "the status shows the state of the upgrade", func() error {
+		status := launch.AsMap(s.do("DCLUSTER", "STATUS"))
+		note, _ := status["upgrade"].(string)
+		if status["protocol"] != version || !regexp.MustCompile(pattern).MatchString(note) {
+			return fmt.Errorf("all speak %v, and the note is %q; want %d and %q", status["protocol"], note, version, pattern)
+		}
+		return nil
+	})
+}
+
 // replace starts the binary under test in place of a node, as an operator does:
 // a clean stop, the new program on the same data directory, and the next one only
 // when the cluster has settled.
-func (u *upgrade) replace(s *server) {
+func (u *upgrade) replace(s *server, flags ...string) {
 	u.t.Helper()
 	u.restart(s, s.terminate, func() {
 		u.load.during(s.name+" is away", calm/2)
 		if u.spare {
 			u.wantHints(s)
 		}
-		s.program = binary
+		s.install(binary, flags...)
 	})
 }
 
 // rollBack starts the earlier release again, on the data directory that the binary under test has used.
 func (u *upgrade) rollBack(s *server, previous string) {
 	u.t.Helper()
-	u.restart(s, s.terminate, func() { s.program = previous })
+	u.restart(s, s.terminate, func() { s.install(previous) })
 }
 
 // lose kills a node, deletes its data, and starts it again with the same release.
@@ -309,12 +331,6 @@ func (u *upgrade) unchanged() {
 	}
 }
 
-// commonVersion returns the highest version that all nodes speak, as the first node reports it.
-func (u *upgrade) commonVersion() int64 {
-	u.t.Helper()
-	return launch.AsMap(u.n(1).do("DCLUSTER", "STATUS"))["protocol"].(int64)
-}
-
 // wantHints waits until some node keeps hints for a node that is away.
 func (u *upgrade) wantHints(away *server) {
 	u.t.Helper()
@@ -336,7 +352,7 @@ func (u *upgrade) wantHints(away *server) {
 }
 
 // TestUpgrade: nodes of the previous release are replaced by this one, one after
-// the other and with their data, while clients write and read.
+// the other and with their data, while clients write and read. When all have it, they are taken back.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	previous := binaryOf(t, previousCommit(t))
@@ -344,40 +360,43 @@ func TestUpgrade(t *testing.T) {
 		t.Parallel()
 		u := startUpgrade(t, previous)
 		u.replace(u.n(1))
+		u.replace(u.n(2))
+		u.n(1).wantUpgradeState(previousProtocol, `held by an older release at n3\.`)
 		u.rollBack(u.n(1), previous)
-		for _, s := range u.nodes {
-			if got := u.commonVersion(); got != u.began {
-				t.Errorf("before %s is replaced, all speak version %d, want %d", s.name, got, u.began)
-			}
-			u.replace(s)
-		}
+		u.replace(u.n(3))
+		u.replace(u.n(1))
 		// While the load goes on, this is how an operator knows that a node is back.
 		begun := time.Now()
 		if got := dynaring(t, "cluster", "settled", "-a", u.n(1).addr(), "--busy", "--wait", "50s"); got.code != 0 {
 			t.Errorf("cluster settled --busy: %v", got)
 		}
 		t.Logf("under load, caught up after %v", time.Since(begun).Round(time.Millisecond))
-		eventually(t, "all speak what the new release does", func() error {
-			members, err := u.n(1).members()
-			if spoken := fmt.Sprint(u.commonVersion()); err != nil || !strings.HasSuffix(members["n3"]["protocol"], spoken) {
-				return fmt.Errorf("all speak %s, and n3 %s: %v", spoken, members["n3"]["protocol"], err)
-			}
-			return nil
-		})
 		for _, s := range u.nodes {
-			eventually(t, s.name+" has raised its format", s.hasFormat(newestFormat))
+			eventually(t, s.name+" has the newest format", s.hasFormat(newestFormat))
+			s.wantUpgradeState(newestProtocol, "^$")
+		}
+		if newestFormat == previousFormat { // or only holdFlag keeps the way back
+			u.rollBack(u.n(1), previous)
+			u.n(2).wantUpgradeState(previousProtocol, `held by an older release at n1\.`)
+			u.rollBack(u.n(2), previous)
+			u.rollBack(u.n(3), previous)
 		}
 	})
-	// The reverse order, in a cluster whose fallbacks keep hints. Midway the cluster stays
+	// The reverse order, with holdFlag, in a cluster whose fallbacks keep hints. Midway the cluster stays
 	// mixed, and a node of each release loses its disk.
 	t.Run("from the last to the first", func(t *testing.T) {
 		t.Parallel()
 		u := startUpgrade(t, previous, "--n", "2")
 		u.spare = true
-		u.replace(u.n(3))
+		u.replace(u.n(3), holdFlag)
+		u.n(3).wantUpgradeState(previousProtocol, `an older release at n1, n2 and by --compatible-with \S+ at n3\.`)
 		u.lose(u.n(1))
 		u.lose(u.n(3))
-		u.replace(u.n(2))
-		u.replace(u.n(1))
+		u.replace(u.n(2), holdFlag)
+		u.replace(u.n(1), holdFlag)
+		u.n(1).wantUpgradeState(previousProtocol, `held by --compatible-with \S+ at n1, n2, n3\.`)
+		for _, s := range u.nodes {
+			u.rollBack(s, previous)
+		}
 	})
 }
