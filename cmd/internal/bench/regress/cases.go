@@ -18,19 +18,42 @@ type scenario struct {
 	name  string
 	nodes int
 	flags string
-	steps []step
+	// roundTrip, unless it is 0, puts the nodes on hosts that are so far apart. Clients reach them without delay.
+	roundTrip time.Duration
+	lag       time.Duration // is added to the round trips of the last node
+	steps     []step
 }
 
 // step is a fixed amount of work, so that counts do not depend on the machine's speed.
 type step struct {
-	name     string
-	prepare  string   // a request that is not measured, and may be repeated
-	requests []string // as for expand; each has a client at each of the first nodes
-	nodes    int      // that have clients
-	times    int      // that a client sends its request
-	pause    time.Duration
+	name    string
+	prepare string // a request that is not measured, and may be repeated
+	clients []client
+	times   int // that a client sends its request
+	pause   time.Duration
+	// rivals use the clients' keys until the clients are done. That is no fixed amount of work,
+	// so the counts of such a step are left out.
+	rivals    []client
+	tolerated string // begins the error replies that are no failures
 	// fault hits the last node while the clients work, and returns when it has passed.
-	fault func(context.Context, *system.Cluster) error
+	fault    func(context.Context, *system.Cluster) error
+	endsNode bool // the fault does
+}
+
+// client is one connection.
+type client struct {
+	node    int    // counts round the cluster
+	request string // as for expand
+}
+
+// spread returns n clients for each request, at one node after the other.
+func spread(n int, requests ...string) (clients []client) {
+	for _, request := range requests {
+		for node := range n {
+			clients = append(clients, client{node, request})
+		}
+	}
+	return clients
 }
 
 type workload struct{ name, prepare, request string }
@@ -52,18 +75,23 @@ var ordinary = []workload{
 
 func scenarios() []scenario {
 	return []scenario{
-		{"ordinary-3", 3, "", eachOrdinary()},
-		{"ordinary-5", 5, "", eachOrdinary()},
-		{"uncached", 3, "--cache 8MiB", []step{
-			{name: "strings", prepare: repeat(10, "MSET {s}~,$$$$$"), requests: []string{"GET {s}#1", "SET {s}#2 $"}, nodes: 3, times: 100},
-			{name: "a large hash", prepare: repeat(10, "HSET h f~,$$$$$"), requests: []string{"HGET h f#1", "HSET h f#2 $"}, nodes: 3, times: 100},
+		{name: "ordinary-3", nodes: 3, steps: eachOrdinary()},
+		{name: "ordinary-5", nodes: 5, steps: eachOrdinary()},
+		{name: "uncached", nodes: 3, flags: "--cache 8MiB", steps: []step{
+			{name: "strings", prepare: repeat(10, "MSET {s}~,$$$$$"), clients: spread(3, "GET {s}#1", "SET {s}#2 $"), times: 100},
+			{name: "a large hash", prepare: repeat(10, "HSET h f~,$$$$$"), clients: spread(3, "HGET h f#1", "HSET h f#2 $"), times: 100},
 		}},
-		{"quiet-3", 3, "", quiet()},
-		{"quiet-7", 7, "", quiet()},
-		{"large", 3, "", large(10)},
+		{name: "quiet-3", nodes: 3, steps: quiet()},
+		{name: "quiet-7", nodes: 7, steps: quiet()},
+		{name: "large", nodes: 3, steps: large(10)},
 		// With the least memory that a node gets by default, some size falls between two limits that differ by half.
-		{"limits", 1, "--request-memory 64MiB", large(16, 24, 36)},
-		fault("pause", 3, pauseNode),
+		{name: "limits", nodes: 1, flags: "--request-memory 64MiB", steps: large(16, 24, 36)},
+		{name: "shapes-3", nodes: 3, roundTrip: roundTrip, steps: allShapes()},
+		{name: "shapes-6", nodes: 6, roundTrip: roundTrip, steps: mainShapes()},
+		slowNode(),
+		frozenNode("pipelines", numbered(hotKeys, "SADD {led&} x; EXPIRE {led&} 600;"), "SADD {led!} y"),
+		frozenNode("readers", "MGET"+numbered(hotKeys, " {led&}"), "INCR {led!}"),
+		fault("pause", 3, pauseNode(hiccup)),
 		fault("syncs", 3, stallSyncs),
 		fault("restart", 2, restartNode((*launch.Process).Stop)),
 		fault("crash", 2, restartNode((*launch.Process).Kill)),
@@ -74,7 +102,7 @@ func repeat(n int, command string) string { return strings.Repeat(command+";", n
 
 func eachOrdinary() (steps []step) {
 	for _, o := range ordinary {
-		steps = append(steps, step{name: o.name, prepare: o.prepare, requests: []string{o.request}, nodes: 3, times: 60})
+		steps = append(steps, step{name: o.name, prepare: o.prepare, clients: spread(3, o.request), times: 60})
 	}
 	return steps
 }
@@ -82,8 +110,8 @@ func eachOrdinary() (steps []step) {
 // quiet shows what the nodes do by themselves.
 func quiet() []step {
 	return []step{
-		{name: "idle", requests: []string{"PING"}, nodes: 1, times: 20, pause: 200 * time.Millisecond},
-		{name: "a few writes", requests: []string{"SET s# $"}, nodes: 1, times: 30, pause: 100 * time.Millisecond},
+		{name: "idle", clients: spread(1, "PING"), times: 20, pause: 200 * time.Millisecond},
+		{name: "a few writes", clients: spread(1, "SET s# $"), times: 30, pause: 100 * time.Millisecond},
 	}
 }
 
@@ -101,7 +129,7 @@ func large(thousands ...int) (steps []step) {
 		} {
 			tag := strings.NewReplacer("{k}", fmt.Sprintf("{%d}", len(steps)))
 			steps = append(steps, step{
-				name: fmt.Sprintf("%s on %d,000", w.name, n), prepare: tag.Replace(w.prepare), requests: []string{tag.Replace(w.request)}, nodes: 1, times: 1,
+				name: fmt.Sprintf("%s on %d,000", w.name, n), prepare: tag.Replace(w.prepare), clients: spread(1, tag.Replace(w.request)), times: 1,
 			})
 		}
 	}
@@ -111,23 +139,46 @@ func large(thousands ...int) (steps []step) {
 // fault sends a request of each path to so many of three nodes, from before a fault until well after it. The load is
 // light, because nodes treat overload in another way.
 func fault(name string, nodes int, inject func(context.Context, *system.Cluster) error) scenario {
-	s := step{name: "mixed requests", nodes: nodes, times: 15, pause: 350 * time.Millisecond, fault: inject}
+	s := step{name: "mixed requests", times: 15, pause: 350 * time.Millisecond, fault: inject}
+	if nodes < system.Replicas {
+		s.endsNode, s.tolerated = true, "UNCERTAIN" // of the requests in flight at that node
+	}
 	for _, o := range ordinary {
 		if slices.Contains([]string{"SET", "GET", "counter", "script"}, o.name) {
-			s.requests = append(s.requests, o.request)
+			s.clients = append(s.clients, spread(nodes, o.request)...)
 		}
 	}
-	return scenario{"fault-" + name, 3, "", []step{s}}
+	return scenario{name: "fault-" + name, nodes: 3, steps: []step{s}}
+}
+
+// slowNode has a node that answers late, but not so late that it is ejected. The others are a quorum without it.
+func slowNode() scenario {
+	return scenario{name: "fault-slow", nodes: 3, roundTrip: roundTrip, lag: 70 * time.Millisecond, steps: []step{
+		{name: "GET", prepare: "MSET s~,x", clients: spread(2, "GET s?"), times: 60},
+		{name: "MGET", prepare: "MSET s~,x", clients: spread(2, "MGET"+numbered(10, " s?")), times: 30},
+		{name: "SET", clients: spread(2, "SET s? x"), times: 40},
+	}}
+}
+
+// frozenNode freezes a node whose own clients are busy with keys that the first node leads. The clients of the first node
+// write these keys, and so wait only for what the frozen node holds.
+func frozenNode(name, atFrozen, atLeader string) scenario {
+	return scenario{name: "fault-frozen-" + name, nodes: 3, roundTrip: roundTrip, steps: []step{{
+		name: "writes at the leader", clients: slices.Repeat([]client{{0, atLeader}}, 6), times: 100,
+		rivals: slices.Repeat([]client{{2, atFrozen}}, 12), fault: pauseNode(2 * hiccup),
+	}}}
 }
 
 // hiccup is how long a pause or a stall lasts.
 const hiccup = 1500 * time.Millisecond
 
-func pauseNode(_ context.Context, c *system.Cluster) error {
-	thaw := c.Nodes[2:].Freeze()
-	time.Sleep(hiccup)
-	thaw()
-	return nil
+func pauseNode(length time.Duration) func(context.Context, *system.Cluster) error {
+	return func(_ context.Context, c *system.Cluster) error {
+		thaw := c.Nodes[2:].Freeze()
+		time.Sleep(length)
+		thaw()
+		return nil
+	}
 }
 
 // stallSyncs has strace hold back every sync, until it detaches.

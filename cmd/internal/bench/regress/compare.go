@@ -7,9 +7,11 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
 	"github.com/dynaring/dynaring/cmd/internal/launch"
+	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
 // Compare compares o.Binary with the older o.Beside, each a program or a commit. It fails if the new one is
@@ -66,21 +68,24 @@ func choose(list string) ([]scenario, error) {
 // compare runs the scenario on both programs, and repeats the steps that look worse.
 // It prints the figures, and returns the regressions.
 func (s scenario) compare(ctx context.Context, o measure.Options, programs [2]string) (found []string, _ error) {
-	all := make([]turns, len(s.steps))
+	all, began := make([]turns, len(s.steps)), time.Now()
 	for round := range o.Rounds {
-		if err := s.runRound(ctx, o, programs, round, all); err != nil {
+		err := s.withHosts(ctx, func(ctx context.Context, hosts []*netlab.Host) error {
+			return s.runRound(ctx, o, hosts, programs, round, all)
+		})
+		if err != nil {
 			return nil, err
 		}
 		if !slices.ContainsFunc(all, func(t turns) bool { return t.regressions() != nil }) {
 			break
 		}
 	}
-	table := [][]string{{s.name}}
+	table := [][]string{{fmt.Sprintf("%s, in %.0f s", s.name, time.Since(began).Seconds()), "rounds"}}
 	for _, figure := range figures {
 		table[0] = append(table[0], figure.name)
 	}
 	for i, t := range all {
-		table = append(table, append([]string{s.steps[i].name}, t.row()...))
+		table = append(table, append([]string{s.steps[i].name, fmt.Sprint(len(t[0]))}, t.row()...))
 		if worse := t.regressions(); worse != nil {
 			found = append(found, fmt.Sprintf("%s, %s: %s", s.name, s.steps[i].name, strings.Join(worse, "; ")))
 		}

@@ -1,5 +1,12 @@
 // Package regress runs the same workloads, large requests and short faults on two programs, and reports
 // where the new one fails or needs half as much again as the old one.
 //
+//	cases.go    the scenarios and their faults
+//	shapes.go   the pipelines and shared keys of applications
+//	request.go  the notation of their requests
+//	run.go      measures one round on a cluster of each program
+//	judge.go    decides what is worse
+//	compare.go  repeats what looks worse, and reports
+//
 // It must know no bound of its own, and no particular bug: the old program is the only yardstick.
 package regress

@@ -14,7 +14,10 @@ const factor = 1.5
 var figures = [...]struct {
 	name  string
 	noise float64
-}{{"failures", 1}, {"messages", 100}, {"rows read", 200}, {"peak MiB", 32}, {"CPU ms", 50}, {"median ms", 1}, {"slowest ms", 500}}
+}{
+	{"failures", 1}, {"messages", 100}, {"rows read", 200}, {"peak MiB", 32}, {"CPU ms", 50},
+	{"median ms", 1}, {"mean ms", 5}, {"slowest ms", 500}, {"rivals' mean ms", 5},
+}
 
 // result is one program's run of one step.
 type result struct {

@@ -3,16 +3,14 @@ package regress
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
@@ -20,62 +18,32 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/bench/process"
 	"github.com/dynaring/dynaring/cmd/internal/bench/system"
 	"github.com/dynaring/dynaring/cmd/internal/launch"
+	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
-const (
-	keys       = 1000 // of each kind
-	valueBytes = 100
-)
+// warmUp is how long new nodes may take more round trips than usual.
+const warmUp = 5 * time.Second
 
-// expand returns the pipeline of a request, whose commands are separated by semicolons. # and % stand for two
-// random numbers, and $ for a value. A word with ~ is a list with commas, which is repeated for the next thousand numbers.
-func expand(request string, rng *rand.Rand) (commands [][]any) {
-	fill := strings.NewReplacer("#", strconv.Itoa(rng.IntN(keys)), "%", strconv.Itoa(rng.IntN(keys)), "$", strings.Repeat("v", valueBytes))
-	next := 0
-	for command := range strings.SplitSeq(strings.TrimSuffix(fill.Replace(request), ";"), ";") {
-		var args []any
-		for word := range strings.FieldsSeq(command) {
-			if !strings.Contains(word, "~") {
-				args = append(args, word)
-				continue
-			}
-			for end := next + 1000; next < end; next++ {
-				for part := range strings.SplitSeq(strings.ReplaceAll(word, "~", strconv.Itoa(next)), ",") {
-					args = append(args, part)
-				}
-			}
-		}
-		commands = append(commands, args)
+// withHosts calls run with a host for each node, or with none if the scenario has no delays.
+func (s scenario) withHosts(ctx context.Context, run func(context.Context, []*netlab.Host) error) error {
+	if s.roundTrip == 0 {
+		return run(ctx, nil)
 	}
-	return commands
-}
-
-// send sends a pipeline, and returns its first error, even one within the reply to EXEC.
-func send(ctx context.Context, client *redis.Client, commands ...[]any) error {
-	p := client.Pipeline()
-	for _, args := range commands {
-		p.Do(ctx, args...)
-	}
-	replies, _ := p.Exec(ctx) // each reply has its error
-	for _, reply := range replies {
-		nested, _ := reply.(*redis.Cmd).Val().([]any)
-		for _, part := range append(nested, reply.Err()) {
-			if err, ok := part.(error); ok && !errors.Is(err, redis.Nil) {
-				return fmt.Errorf("%s: %w", reply.Args()[0], err)
-			}
-		}
-	}
-	return nil
+	return system.WithLab(ctx, s.nodes, func(ctx context.Context, lab *netlab.Lab) error {
+		lab.Between(lab.Hosts, lab.Hosts, netlab.Condition{Delay: s.roundTrip / 2})
+		lab.Between(lab.Hosts, lab.Hosts[s.nodes-1:], netlab.Condition{Delay: (s.roundTrip + s.lag) / 2})
+		return run(ctx, lab.Hosts)
+	})
 }
 
 // runRound runs the steps that may be worse on a new cluster of each program, and adds their results to all. The clusters
 // work at the same time, so that both meet the same noise. In later rounds they take turns at the steps that
 // keep the machine busy.
-func (s scenario) runRound(ctx context.Context, o measure.Options, programs [2]string, round int, all []turns) error {
+func (s scenario) runRound(ctx context.Context, o measure.Options, hosts []*netlab.Host, programs [2]string, round int, all []turns) error {
 	var clusters [2]*system.Cluster
 	for side := range clusters {
 		o.Binary, o.Members, o.Port = programs[side], s.nodes, o.Port+side*system.Ports
-		c := &system.Cluster{Options: o, Args: strings.Fields(s.flags)}
+		c := &system.Cluster{Options: o, Hosts: hosts, Args: strings.Fields(s.flags)}
 		for i := range s.nodes { // founders need not wait for each other's slots
 			c.Args = append(c.Args, "--first-nodes", c.Name(i))
 		}
@@ -98,9 +66,12 @@ func (s scenario) runRound(ctx context.Context, o measure.Options, programs [2]s
 		return both.Wait()
 	}
 	err := onBoth(false, func(side int) error { return clusters[side].Grow(ctx, s.nodes) })
+	if err == nil && s.roundTrip > 0 {
+		time.Sleep(warmUp)
+	}
 	for i, step := range s.steps {
 		if err == nil && (round == 0 || all[i].regressions() != nil) {
-			err = onBoth(round > 0 && step.pause == 0, func(side int) error {
+			err = onBoth(round > 0 && step.pause == 0 && step.fault == nil, func(side int) error {
 				r, err := step.run(ctx, clusters[side])
 				all[i][side] = append(all[i][side], r)
 				return err
@@ -110,20 +81,32 @@ func (s scenario) runRound(ctx context.Context, o measure.Options, programs [2]s
 	return err
 }
 
-func (s step) run(ctx context.Context, c *system.Cluster) (r result, err error) {
-	if s.prepare != "" {
-		client := load.PatientClient(c.Addr(0))
-		defer client.Close()
-		for _, command := range expand(s.prepare, rand.New(rand.NewPCG(0, 0))) {
-			// On a busy machine, a large write may time out.
-			if err := (launch.Poll{Limit: time.Minute, MinPause: time.Second, MaxPause: time.Second}).Until(ctx, func() error { return send(ctx, client, command) }); err != nil {
-				return r, err
-			}
+// prepareKeys sends the request that is not measured, and returns the result of findLedTags for the first node.
+func (s step) prepareKeys(ctx context.Context, c *system.Cluster) (tags *strings.Replacer, err error) {
+	client := load.PatientClient(c.Addr(0))
+	defer client.Close()
+	// On a busy machine, a large write may time out, and a node may be ejected for a while.
+	retry := launch.Poll{Limit: time.Minute, MinPause: time.Second, MaxPause: time.Second}
+	for _, command := range expand(s.prepare, 0, rand.New(rand.NewPCG(0, 0))) {
+		if err := retry.Until(ctx, func() error { return s.send(ctx, client, command) }); err != nil {
+			return nil, err
 		}
 	}
+	err = retry.Until(ctx, func() (err error) {
+		tags, err = findLedTags(ctx, client)
+		return err
+	})
+	return tags, err
+}
+
+func (s step) run(ctx context.Context, c *system.Cluster) (r result, err error) {
+	tags, err := s.prepareKeys(ctx, c)
+	if err != nil {
+		return r, err
+	}
 	nodes := system.System{Nodes: c.Nodes, HTTPAddrs: c.HTTPAddrs()}
-	if s.endsNode() { // its counts begin again
-		nodes.Nodes, nodes.HTTPAddrs = nodes.Nodes[:s.nodes], nodes.HTTPAddrs[:s.nodes]
+	if s.endsNode { // its counts begin again
+		nodes.Nodes, nodes.HTTPAddrs = nodes.Nodes[:len(c.Nodes)-1], nodes.HTTPAddrs[:len(c.Nodes)-1]
 	}
 	if _, err := nodes.Nodes.Largest(process.ResetPeakMemory); err != nil {
 		return r, err
@@ -133,41 +116,68 @@ func (s step) run(ctx context.Context, c *system.Cluster) (r result, err error) 
 	if s.fault != nil {
 		injecting.Go(func() { time.Sleep(time.Second); err = s.fault(ctx, c) })
 	}
-	times, failures := s.runClients(ctx, c)
+	clients, rivals := s.runClients(ctx, c, tags)
 	injecting.Wait()
 	cpu, counts := nodes.Nodes.CPUTime()-cpuBefore, nodes.Counts(ctx).Since(before)
 	peak, peakErr := nodes.Nodes.Largest(process.PeakMemory)
+	if s.rivals != nil {
+		cpu, counts = 0, system.Counts{}
+	}
+	if s.fault != nil { // it has hit the rivals' own node
+		rivals = outcome{}
+	}
+	times, failures := clients.times, slices.Concat(clients.failures, rivals.failures)
 	return result{
-		figures: [...]float64{float64(len(failures)), counts.Messages, counts.Rows, float64(peak), millis(cpu), millis(times.At(0.5)), millis(times.At(1))},
-		failure: cmp.Or(failures...), allFailed: len(failures) == len(times),
+		figures: [...]float64{
+			float64(len(failures)), counts.Messages, counts.Rows, float64(peak), millis(cpu),
+			millis(times.At(0.5)), millis(times.Mean()), millis(times.At(1)), millis(rivals.times.Mean()),
+		},
+		failure: cmp.Or(failures...), allFailed: len(clients.failures) == len(times),
 	}, cmp.Or(c.Nodes.CheckRunning(), err, peakErr)
 }
 
 func millis(d time.Duration) float64 { return d.Seconds() * 1000 }
 
-// endsNode reports whether the fault ends the last node. Requests in flight there may then be uncertain.
-func (s step) endsNode() bool { return s.fault != nil && s.nodes < system.Replicas }
+// outcome is what a group of clients has seen.
+type outcome struct {
+	times    load.Times
+	failures []error
+}
 
-func (s step) runClients(ctx context.Context, c *system.Cluster) (times load.Times, failures []error) {
+func (s step) runClients(ctx context.Context, c *system.Cluster, tags *strings.Replacer) (clients, rivals outcome) {
+	var done atomic.Bool
+	var competing sync.WaitGroup
+	competing.Go(func() { rivals = s.runGroup(ctx, c, tags, s.rivals, func(int) bool { return !done.Load() }) })
+	clients = s.runGroup(ctx, c, tags, s.clients, func(sent int) bool { return sent < s.times })
+	done.Store(true)
+	competing.Wait()
+	return clients, rivals
+}
+
+// runGroup has each client repeat its request as long as more says so.
+func (s step) runGroup(ctx context.Context, c *system.Cluster, tags *strings.Replacer, group []client, more func(sent int) bool) (o outcome) {
 	var mu sync.Mutex
-	var clients sync.WaitGroup
-	for i := range s.nodes * len(s.requests) {
-		clients.Go(func() {
-			client, rng := load.PatientClient(c.Addr(i%s.nodes)), rand.New(rand.NewPCG(1, uint64(i)))
-			defer client.Close()
-			for n := 0; n < s.times && ctx.Err() == nil; n++ {
+	var running sync.WaitGroup
+	for i, member := range group {
+		running.Go(func() {
+			node, request := member.node%c.Members, tags.Replace(member.request)
+			conn, rng := load.PatientClient(c.Addr(node)), rand.New(rand.NewPCG(uint64(len(group)), uint64(i)))
+			defer conn.Close()
+			conn.Ping(ctx) // connecting is not timed; if it fails, the first request tries again
+			for sent := 0; more(sent) && ctx.Err() == nil; sent++ {
 				time.Sleep(time.Duration((0.5 + rng.Float64()) * float64(s.pause)))
-				commands, began := expand(s.requests[i/s.nodes], rng), time.Now()
-				err := send(ctx, client, commands...)
+				commands, began := expand(request, i, rng), time.Now()
+				err := s.send(ctx, conn, commands...)
 				mu.Lock()
-				if times = append(times, time.Since(began)); err != nil && !(s.endsNode() && redis.HasErrorPrefix(err, "UNCERTAIN")) {
-					failures = append(failures, fmt.Errorf("at %s, %w", c.Name(i%s.nodes), err))
+				o.times = append(o.times, time.Since(began))
+				if err != nil {
+					o.failures = append(o.failures, fmt.Errorf("at %s, %w", c.Name(node), err))
 				}
 				mu.Unlock()
 			}
 		})
 	}
-	clients.Wait()
-	slices.Sort(times)
-	return times, failures
+	running.Wait()
+	slices.Sort(o.times)
+	return o
 }

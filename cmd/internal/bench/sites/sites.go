@@ -4,12 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
@@ -73,26 +70,15 @@ func With(ctx context.Context, o measure.Options, args []string, run func(ctx co
 
 // withPair calls run with a new lab, and stops the nodes that it has started there.
 func withPair(ctx context.Context, o measure.Options, run func(*pair, context.Context) error) error {
-	lab, err := netlab.Open(3)
-	if err != nil {
-		return err
-	}
-	defer lab.Close()
-	load.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		at := slices.IndexFunc(lab.Hosts, func(h *netlab.Host) bool { return strings.HasPrefix(addr, h.Addr()+":") })
-		return lab.Hosts[at].DialContext(ctx, network, addr)
-	}
-	ctx, stop := context.WithCancel(ctx)
-	var switching errgroup.Group
-	switching.Go(func() error { defer stop(); return lab.Run(ctx) })
-	p := newPair(o, lab)
-	if err = run(p, ctx); err != nil {
-		err = cmp.Or(p.east.Nodes.CheckRunning(), p.west.Nodes.CheckRunning(), err)
-	}
-	p.west.Stop()
-	p.east.Stop()
-	stop()
-	return cmp.Or(switching.Wait(), err)
+	return system.WithLab(ctx, 3, func(ctx context.Context, lab *netlab.Lab) error {
+		p := newPair(o, lab)
+		defer p.east.Stop()
+		defer p.west.Stop()
+		if err := run(p, ctx); err != nil {
+			return cmp.Or(p.east.Nodes.CheckRunning(), p.west.Nodes.CheckRunning(), err)
+		}
+		return nil
+	})
 }
 
 // pair is two sites of one cluster.
@@ -112,8 +98,8 @@ func newPair(o measure.Options, lab *netlab.Lab) *pair {
 
 // nodesOn describes three nodes on a host of the lab.
 func (p *pair) nodesOn(host int, site string) *system.Cluster {
-	c := &system.Cluster{Options: p.Options, Host: p.lab.Hosts[host], Site: site}
-	c.Port, c.Args = c.Port+host*system.Ports, []string{"--cluster-secret", "of the benchmark", "--protected-mode", "no"}
+	c := &system.Cluster{Options: p.Options, Hosts: p.lab.Hosts[host : host+1], Site: site}
+	c.Port += host * system.Ports
 	return c
 }
 

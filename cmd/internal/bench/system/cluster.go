@@ -38,8 +38,8 @@ type Cluster struct {
 	measure.Options
 	Args  []string // extra flags for every node
 	Nodes process.Group
-	Host  *netlab.Host // where the nodes run; nil: on loopback
-	Site  string       // begins the names of the nodes, and is their --site
+	Hosts []*netlab.Host // over which the nodes are spread; none: they run on loopback
+	Site  string         // begins the names of the nodes, and is their --site
 
 	tls bool // the nodes have TLS ports too
 }
@@ -77,15 +77,24 @@ func (spec Spec) WithClusterClients() Spec {
 func (c *Cluster) Name(i int) string { return fmt.Sprintf("%s%d", cmp.Or(c.Site, "n"), i+1) }
 
 // Addr returns a node's address for clients.
-func (c *Cluster) Addr(i int) string {
-	if c.Host != nil {
-		return fmt.Sprintf("%s:%d", c.Host.Addr(), c.Port+i)
+func (c *Cluster) Addr(i int) string { return c.addrAt(i, 0) }
+
+func (c *Cluster) addrAt(i, distance int) string {
+	if host := c.host(i); host != nil {
+		return fmt.Sprintf("%s:%d", host.Addr(), c.Port+i+distance)
 	}
-	return launch.Loopback(c.Port + i)
+	return launch.Loopback(c.Port + i + distance)
+}
+
+func (c *Cluster) host(i int) *netlab.Host {
+	if len(c.Hosts) == 0 {
+		return nil
+	}
+	return c.Hosts[i%len(c.Hosts)]
 }
 
 // Seed returns an address at which the nodes of another site can join.
-func (c *Cluster) Seed() string { return c.Addr(gossipPort) }
+func (c *Cluster) Seed() string { return c.addrAt(0, gossipPort) }
 
 // Addrs returns the initial nodes' addresses for clients.
 func (c *Cluster) Addrs() []string { return c.addrsAt(0) }
@@ -95,7 +104,7 @@ func (c *Cluster) HTTPAddrs() []string { return c.addrsAt(httpPort) }
 
 func (c *Cluster) addrsAt(distance int) (addrs []string) {
 	for i := range cmp.Or(c.Members, Replicas) {
-		addrs = append(addrs, c.Addr(i+distance))
+		addrs = append(addrs, c.addrAt(i, distance))
 	}
 	return addrs
 }
@@ -120,22 +129,25 @@ func (c *Cluster) ClusterClient(int) redis.UniversalClient {
 func (c *Cluster) Start(i int) error {
 	args := []string{
 		"serve", "--name", c.Name(i), "--data-dir", c.Data(i), "--cache", cacheSize,
-		"--addr", c.Addr(i), "--gossip-addr", c.Addr(i + gossipPort), "--peer-addr", c.Addr(i + peerPort),
-		"--cluster-addr", c.Addr(i + clusterPort), "--http-addr", c.Addr(i + httpPort),
+		"--addr", c.Addr(i), "--gossip-addr", c.addrAt(i, gossipPort), "--peer-addr", c.addrAt(i, peerPort),
+		"--cluster-addr", c.addrAt(i, clusterPort), "--http-addr", c.addrAt(i, httpPort),
 	}
 	if c.Unsynced {
 		args = append(args, "--durability", "interval")
+	}
+	if len(c.Hosts) > 0 {
+		args = append(args, "--cluster-secret", "of the benchmark", "--protected-mode", "no")
 	}
 	if c.Site != "" {
 		args = append(args, "--site", c.Site)
 	}
 	if c.tls {
-		args = append(args, "--tls-addr", c.Addr(i+tlsPort), "--tls-cluster-addr", "off")
+		args = append(args, "--tls-addr", c.addrAt(i, tlsPort), "--tls-cluster-addr", "off")
 	}
 	for _, seed := range c.addrsAt(gossipPort) {
 		args = append(args, "--join", seed)
 	}
-	p, err := startNode(c.Host, c.Options, i, c.Binary, append(args, c.Args...)...)
+	p, err := startNode(c.host(i), c.Options, i, c.Binary, append(args, c.Args...)...)
 	if err != nil {
 		return err
 	}

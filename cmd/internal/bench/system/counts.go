@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/dynaring/dynaring/cmd/internal/bench/load"
 )
 
 // Counts are events of all of dynaring's nodes.
@@ -57,7 +59,8 @@ func fetch(ctx context.Context, url string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	reply, err := http.DefaultClient.Do(request)
+	client := http.Client{Transport: &http.Transport{DialContext: load.Dial, DisableKeepAlives: true}}
+	reply, err := client.Do(request)
 	if err != nil {
 		return nil, err
 	}
