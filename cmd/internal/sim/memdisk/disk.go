@@ -147,6 +147,11 @@ func (d *Disk) Wipe() {
 	d.mu.full, d.mu.broken, d.mu.low, d.mu.high = false, nil, 0, 0
 }
 
+const initialTable = 256 << 10
+
+// SlowLogBytes is how much a new node can log before syncs may skip their delay: see diskFS.early.
+const SlowLogBytes = initialTable / 3
+
 // SetSyncDelay sets how long a sync of a write-ahead log takes.
 func (d *Disk) SetSyncDelay(low, high time.Duration) {
 	d.mu.Lock()
@@ -339,8 +344,8 @@ type diskFile struct {
 // a simulated node's cache allows. So a log is slow, or out of space, only until it has a third of
 // that size.
 func (f *diskFS) early() bool {
-	const initialTable, doublings = 256 << 10, 2
-	return f.logBytes.Load() < initialTable/3<<min(f.logs.Load(), doublings)
+	const doublings = 2
+	return f.logBytes.Load() < SlowLogBytes<<min(f.logs.Load(), doublings)
 }
 
 // grows reports whether further writes need free space.
