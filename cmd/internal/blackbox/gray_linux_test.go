@@ -3,7 +3,9 @@ package blackbox
 import (
 	"cmp"
 	"context"
+	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,6 +21,19 @@ import (
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
+var sampleSeed = flag.Uint64("sample", 0, "try only the few gray faults and hiccups that this seed chooses; 0: all")
+
+// sample returns n of the cases if -sample asks for that, and otherwise all.
+func sample[T any](all []T, n int) (some []T) {
+	if *sampleSeed == 0 {
+		return all
+	}
+	for _, i := range rand.New(rand.NewPCG(*sampleSeed, 0)).Perm(len(all))[:n] {
+		some = append(some, all[i])
+	}
+	return some
+}
+
 // grayFault is a way in which n3 fails in part.
 type grayFault struct {
 	name  string
@@ -26,9 +41,17 @@ type grayFault struct {
 	begin func(c *labCluster) (end func())
 }
 
+func (f grayFault) duplicates() gray.Duplicates {
+	if f.name == oneLink || f.name == flaps {
+		return gray.Throughout
+	}
+	return gray.AtFirst
+}
+
 const (
 	grayKeys = 2000
-	oneLink  = "has lost one peer"
+	// oneLink and flaps are network partitions.
+	oneLink, flaps = "has lost one peer", "flaps every two seconds"
 	// hang and aSecond are strace's words for how long a system call takes.
 	hang, aSecond = "delay_enter=60000000", "delay_enter=1000000"
 	// firstEphemeral is the lowest port from which Linux connects.
@@ -46,7 +69,7 @@ var grayFaults = []grayFault{
 	{"has lost large packets", "", onBoth(dropping(func(p netlab.Packet) bool { return p.Size > 1400 }))},
 	{"loses a tenth of its packets", "is ejected", onBoth(netlab.Condition{Loss: 0.1})},
 	{"is 300 ms late", "late or lost", onBoth(netlab.Condition{Delay: 150 * time.Millisecond})},
-	{"flaps every two seconds", "", func(c *labCluster) func() {
+	{flaps, "", func(c *labCluster) func() {
 		return gray.Flap(func() { onBoth(netlab.Condition{Cut: true})(c) }, c.lab.Heal, 2*time.Second, 2*time.Second)
 	}},
 	{"hangs in syncs", "slow to sync", func(c *labCluster) func() { return c.n(3).inject(hang).end }},
@@ -117,10 +140,10 @@ func onFiles(kinds []string, args ...string) func(*labCluster) func() {
 func TestGrayFailure(t *testing.T) {
 	testenv.Long(t)
 	rows := make([]string, len(grayFaults))
-	for _, nodes := range []int{3, 5} {
+	for _, nodes := range sample([]int{3, 5}, 1) {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			dead := runWithDeadNode(t, nodes)
-			for i, f := range grayFaults {
+			for i, f := range sample(grayFaults, 6) {
 				t.Run(f.name, func(t *testing.T) {
 					r, state := runGrayFault(t, nodes, f)
 					bar := dead
@@ -128,6 +151,9 @@ func TestGrayFailure(t *testing.T) {
 						bar.Rate *= 2.0 / 3
 					}
 					if err := r.Check(bar); err != nil {
+						t.Error(err)
+					}
+					if err := r.CheckDuplicates(f.duplicates()); err != nil {
 						t.Error(err)
 					}
 					rows[i] = cmp.Or(rows[i], fmt.Sprintf("| %s | `%s` |", f.name, state)) +
@@ -167,6 +193,9 @@ func runGrayFault(t *testing.T, nodes int, f grayFault) (r gray.Result, conditio
 		}
 		c.settle()
 		c.addClients(&load)
+		for _, s := range c.nodes {
+			load.Racers = append(load.Racers, s.grayConn())
+		}
 		r = load.Run(func() func() {
 			end := f.begin(c)
 			return func() {

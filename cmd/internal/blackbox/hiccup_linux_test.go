@@ -118,7 +118,7 @@ func overload(s *server) (end func()) {
 func TestHiccups(t *testing.T) {
 	testenv.Long(t)
 	table := "| Fault | Lengths | Errors | The slowest request, less the fault |\n|---|---|---|---|\n"
-	for _, h := range hiccups {
+	for _, h := range sample(hiccups, 2) {
 		t.Run(h.name, func(t *testing.T) {
 			c := startLab(t, 3)
 			c.settle()

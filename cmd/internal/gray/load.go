@@ -1,6 +1,7 @@
 package gray
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -28,6 +29,8 @@ type Load struct {
 	Window        time.Duration // for how long the requests count, after Grace
 	// OwnKeys gives each client its own keys for the updates that commit in one phase. Those of transactions stay shared.
 	OwnKeys bool
+	// Racers only increment a few counters, so that two leaders of a slot would meet. They count only for duplicates.
+	Racers []Conn
 }
 
 // requests are pipelines. In each, # and % stand for random numbers, $ for the value, and @ for the key's client.
@@ -41,6 +44,7 @@ var requests = []string{
 type request struct {
 	line  string
 	sick  bool // it was sent to the sick node
+	racer bool
 	began time.Time
 	took  time.Duration
 	reply any
@@ -68,13 +72,30 @@ func (l Load) record(during func() (end func())) []request {
 			}
 		})
 	}
+	byRacer := make([][]request, len(l.Racers))
+	for number, conn := range l.Racers {
+		sick.Go(func() { byRacer[number] = race(conn, &stop) })
+	}
 	time.Sleep(time.Second)
 	end := during()
 	stop.Store(true)
 	healthy.Wait()
 	end()
 	sick.Wait()
-	return slices.Concat(byClient...)
+	return slices.Concat(append(byClient, byRacer...)...)
+}
+
+// race increments the counter whose turn it is, at the same moments as the other racers.
+func race(conn Conn, stop *atomic.Bool) (all []request) {
+	const counters, turn = 12, 50 * time.Millisecond
+	for !stop.Load() {
+		next := time.Now().Truncate(turn).Add(turn)
+		time.Sleep(time.Until(next))
+		r := request{line: fmt.Sprint("INCR race", next.UnixMilli()/turn.Milliseconds()%counters), racer: true, began: next}
+		r.reply, r.err = conn(strings.Fields(r.line))
+		all = append(all, r)
+	}
+	return all
 }
 
 func (l Load) sendRequest(conn Conn, client int, rng *rand.Rand) request {
@@ -95,24 +116,33 @@ func (l Load) sendRequest(conn Conn, client int, rng *rand.Rand) request {
 
 // Result is what the clients that are judged have got.
 type Result struct {
-	Rate           float64  // requests a second within the window
-	Errors         []string // of those that began in it
-	Slowest        time.Duration
-	SlowestRequest string
-	Twice          int // numbers that INCR has given to two clients, of any nodes and at any time
+	Rate            float64  // requests a second within the window
+	Errors          []string // of those that began in it
+	Slowest         time.Duration
+	SlowestRequest  string
+	Twice           int // numbers that INCR has given to two clients, of any nodes and at any time
+	TwiceAfterGrace int // those of them for which both clients asked after Grace
+	Raced           int // numbers that the racers have got after Grace
 }
 
 // summarize returns the result of a fault that has begun at some time.
 func (l Load) summarize(all []request, fault time.Time, isJudged func(request) bool) (r Result) {
-	numbers := map[string]bool{}
+	numbers := map[string]time.Duration{} // when each was asked for
 	for _, q := range all {
 		if given := fmt.Sprint(q.line, "=", q.reply); q.err == nil && strings.HasPrefix(q.line, "INCR") {
-			if numbers[given] {
+			asked := q.began.Sub(fault)
+			if other, again := numbers[given]; again {
 				r.Twice++
+				if min(asked, other) > Grace {
+					r.TwiceAfterGrace++
+				}
 			}
-			numbers[given] = true
+			numbers[given] = asked
+			if q.racer && asked > Grace {
+				r.Raced++
+			}
 		}
-		if !isJudged(q) {
+		if q.racer || !isJudged(q) {
 			continue
 		}
 		text := fmt.Sprintf("%s, sent %v after the fault (to the sick node: %v)", q.line, q.began.Sub(fault).Round(time.Millisecond), q.sick)
@@ -151,6 +181,29 @@ func (r Result) Check(dead Result) error {
 		return fmt.Errorf("%d errors at healthy nodes, such as %s", len(r.Errors), strings.Join(r.Errors[:min(3, len(r.Errors))], "; "))
 	case dead.Rate == 0 || r.Rate < dead.Rate/2:
 		return fmt.Errorf("%.0f requests a second, and %.0f with the node dead; the slowest took %v", r.Rate, dead.Rate, r.Slowest)
+	}
+	return nil
+}
+
+// Duplicates says for how long a fault allows INCR to give a number twice.
+type Duplicates int
+
+const (
+	// Never is for a fault that leaves each slot one leader.
+	Never Duplicates = iota
+	// AtFirst is for a node that fails in part: its duplicates end with Grace.
+	AtFirst
+	// Throughout is for a frozen node, and for a network partition.
+	Throughout
+)
+
+// CheckDuplicates returns an error if INCR has given more numbers twice than a fault allows.
+func (r Result) CheckDuplicates(allowed Duplicates) error {
+	if r.Raced == 0 {
+		return errors.New("no racer has got a number, so duplicates were not judged")
+	}
+	if allowed == Never && r.Twice > 0 || allowed == AtFirst && r.TwiceAfterGrace > 0 {
+		return fmt.Errorf("INCR has given %d numbers twice, %d of them over %v after the fault began", r.Twice, r.TwiceAfterGrace, Grace)
 	}
 	return nil
 }

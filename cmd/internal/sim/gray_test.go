@@ -19,11 +19,10 @@ const sickNode = "eu3"
 // grayFault is a way in which a node fails in part. The black-box tests also have those that block a call into the disk,
 // which would stop virtual time under one of Pebble's locks.
 type grayFault struct {
-	name  string
-	cause string // what the node says of itself; "": it stays in service
-	// partition: it is one, for a time, so two nodes may lead a slot.
-	partition bool
-	begin     func(s *siteRun) (end func())
+	name       string
+	cause      string // what the node says of itself; "": it stays in service
+	duplicates gray.Duplicates
+	begin      func(s *siteRun) (end func())
 }
 
 // onLinks calls f with each of the other nodes.
@@ -63,14 +62,14 @@ func faultLines(begin, end string) func(*siteRun) func() {
 var death = grayFault{begin: faultLines("crash eu3", "start eu3")}
 
 var grayFaults = []grayFault{
-	{"cannot connect out", "cannot connect to the other", false, defect(memnet.Defect{Dials: true}, memnet.Defect{})},
-	{"cannot be connected to", "cannot reach it", true, defect(memnet.Defect{}, memnet.Defect{Dials: true})},
-	{"has lost one peer", "", true, faultLines("cut eu3|eu1", "heal")},
-	{"has lost UDP", "", false, defect(memnet.Defect{Packets: true}, memnet.Defect{Packets: true})},
-	{"has lost large packets", "", true, defect(memnet.Defect{Large: true}, memnet.Defect{Large: true})},
-	{"loses packets", "late or lost", true, defect(memnet.Defect{Loss: 0.1}, memnet.Defect{Loss: 0.1})},
-	{"is late", "late or lost", true, makeLate},
-	{"is late, and has a client-side cache", "late or lost", true, func(s *siteRun) func() {
+	{"cannot connect out", "cannot connect to the other", gray.Never, defect(memnet.Defect{Dials: true}, memnet.Defect{})},
+	{"cannot be connected to", "cannot reach it", gray.AtFirst, defect(memnet.Defect{}, memnet.Defect{Dials: true})},
+	{"has lost one peer", "", gray.Throughout, faultLines("cut eu3|eu1", "heal")},
+	{"has lost UDP", "", gray.Never, defect(memnet.Defect{Packets: true}, memnet.Defect{Packets: true})},
+	{"has lost large packets", "", gray.AtFirst, defect(memnet.Defect{Large: true}, memnet.Defect{Large: true})},
+	{"loses packets", "late or lost", gray.AtFirst, defect(memnet.Defect{Loss: 0.1}, memnet.Defect{Loss: 0.1})},
+	{"is late", "late or lost", gray.AtFirst, makeLate},
+	{"is late, and has a client-side cache", "late or lost", gray.AtFirst, func(s *siteRun) func() {
 		tracking := s.newClient(sickNode)
 		_, err := tracking.Do("CLIENT", "TRACKING", "ON", "BCAST")
 		succeed(s.t, err)
@@ -80,15 +79,15 @@ var grayFaults = []grayFault{
 			tracking.Close()
 		}
 	}},
-	{"flaps", "is ejected", true, func(s *siteRun) func() {
+	{"flaps", "is ejected", gray.Throughout, func(s *siteRun) func() {
 		cut := func() { s.onLinks(func(other string) { s.Net.Cut(sickNode, other) }) }
 		return gray.Flap(cut, func() { s.Net.Heal() }, 2*time.Second, 2*time.Second)
 	}},
-	{"hangs in syncs", "slow to sync", false, faultLines("disk eu3 slow 12s", "disk eu3 slow 0s")},
-	{"syncs for a second", "slow to sync", false, faultLines("disk eu3 slow 1s", "disk eu3 slow 0s")},
-	{"syncs for a tenth of a second", "slow to sync", false, faultLines("disk eu3 slow 100ms", "disk eu3 slow 0s")},
-	{"is full", "", false, faultLines("disk eu3 full", "disk eu3 room")},
-	{"runs for a twentieth of the time", "is ejected", true, func(s *siteRun) func() {
+	{"hangs in syncs", "slow to sync", gray.Never, faultLines("disk eu3 slow 12s", "disk eu3 slow 0s")},
+	{"syncs for a second", "slow to sync", gray.Never, faultLines("disk eu3 slow 1s", "disk eu3 slow 0s")},
+	{"syncs for a tenth of a second", "slow to sync", gray.Never, faultLines("disk eu3 slow 100ms", "disk eu3 slow 0s")},
+	{"is full", "", gray.Never, faultLines("disk eu3 full", "disk eu3 room")},
+	{"runs for a twentieth of the time", "is ejected", gray.Throughout, func(s *siteRun) func() {
 		return gray.Flap(func() { s.Net.Freeze(sickNode) }, func() { s.Net.Thaw(sickNode) }, 950*time.Millisecond, 50*time.Millisecond)
 	}},
 }
@@ -106,8 +105,8 @@ func TestGrayFailure(t *testing.T) {
 				if err := r.Check(dead); err != nil {
 					t.Error(err)
 				}
-				if r.Twice > 0 && !f.partition {
-					t.Errorf("INCR has given %d numbers twice", r.Twice)
+				if err := r.CheckDuplicates(f.duplicates); err != nil {
+					t.Error(err)
 				}
 				t.Logf("%.2f of the rate beside a dead node, the slowest request takes %v, %d numbers twice", r.Rate/dead.Rate, r.Slowest, r.Twice)
 			})
@@ -122,6 +121,11 @@ func runGrayFault(t *testing.T, nodes int, f grayFault) (r gray.Result) {
 			load.Value = strings.Repeat("long", 500)
 		}
 		s.addClients(&load)
+		for _, name := range s.Names() {
+			racer := s.newClient(name)
+			defer racer.Close()
+			load.Racers = append(load.Racers, grayConn(racer))
+		}
 		r = load.Run(func() func() {
 			end := f.begin(s)
 			return func() {
@@ -134,22 +138,25 @@ func runGrayFault(t *testing.T, nodes int, f grayFault) (r gray.Result) {
 	return r
 }
 
+func grayConn(client *Client) gray.Conn {
+	return func(commands ...[]string) (any, error) {
+		replies, err := client.Pipeline(commands...)
+		for _, reply := range replies {
+			if failed, ok := reply.(error); ok {
+				return nil, failed
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		return replies[len(replies)-1], nil
+	}
+}
+
 // addClients gives a load one client at each node.
 func (s *siteRun) addClients(load *gray.Load) {
 	for _, name := range s.Names() {
-		client := s.client(name)
-		conn := func(commands ...[]string) (any, error) {
-			replies, err := client.Pipeline(commands...)
-			for _, reply := range replies {
-				if failed, ok := reply.(error); ok {
-					return nil, failed
-				}
-			}
-			if err != nil {
-				return nil, err
-			}
-			return replies[len(replies)-1], nil
-		}
+		conn := grayConn(s.client(name))
 		if name == sickNode {
 			load.Sick = append(load.Sick, conn)
 		} else {
