@@ -34,6 +34,9 @@ type bank struct {
 const (
 	accounts = 5
 	elements = 12
+
+	// Each fixed seed must have so many transfers and increments acknowledged.
+	leastTransfers, leastCounted = 100, 10
 )
 
 // outcome classifies the reply to a transaction.
@@ -92,7 +95,7 @@ func (b *bank) do(client *Client, name string, rng *rand.Rand) {
 			all = append(all, fmt.Sprint("GET a", i))
 		}
 		reply, did := transact(client, all...)
-		if b.calm && (did != Acked || sum(reply) != 0) {
+		if b.isWrongAudit(did == Acked, sum(reply)) {
 			b.t.Errorf("the accounts are %v", FormatReply(reply, nil))
 		}
 	case 1:
@@ -172,12 +175,17 @@ func (b *bank) runScripts(client *Client, name string, rng *rand.Rand) {
 	for i := range accounts {
 		keys = append(keys, fmt.Sprint(tag, "a", i))
 	}
-	if reply, err := client.Do(append([]string{"EVAL", auditAll, fmt.Sprint(accounts)}, keys...)...); b.calm && reply != int64(0) {
+	if reply, err := client.Do(append([]string{"EVAL", auditAll, fmt.Sprint(accounts)}, keys...)...); b.isWrongAudit(err == nil, sum([]any{reply})) {
 		b.t.Errorf("a script finds the sum %v in %q", FormatReply(reply, err), tag)
 	}
-	if reply, err := client.Do(append([]string{"MGET"}, keys...)...); b.calm && tag != "" && (err != nil || sum(reply) != 0) {
+	if reply, err := client.Do(append([]string{"MGET"}, keys...)...); b.isWrongAudit(err == nil, sum(reply)) {
 		b.t.Errorf("MGET finds %v in %q", FormatReply(reply, err), tag)
 	}
+}
+
+// isWrongAudit judges a read of all accounts of a branch. A restart may fail it, but not tear it.
+func (b *bank) isWrongAudit(answered bool, total int) bool {
+	return b.calm && !answered || b.serializable && total != 0
 }
 
 func sum(reply any) (n int) {
@@ -256,6 +264,9 @@ func (b *bank) check(client *Client) {
 	}
 	if n, _ := strconv.Atoi(fmt.Sprint(ask("GET n"))); b.serializable && (n < b.counted || n > b.counted+b.uncertain) {
 		b.t.Errorf("%d times somebody counted, and the number is %d", b.counted, n)
+	}
+	if *simSeed == 0 && (count[Acked] < leastTransfers || b.counted < leastCounted) {
+		b.t.Error("too few transactions have succeeded for a verdict")
 	}
 	b.t.Logf("transfers: %v; counted %d, unsure %d", count, b.counted, b.uncertain)
 }
