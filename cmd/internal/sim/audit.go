@@ -43,6 +43,7 @@ func (c *checker) converged(disks Holdings, now int64) {
 		return
 	}
 	for _, key := range sortedKeys(disks.Merged()) {
+		c.Verdicts.count("converged key")
 		held := make(map[uint64]*version.Cell) // by digest
 		for _, node := range (ring.Scope{Sites: r.Sites()}).Owners(ring.Slot([]byte(key))) {
 			cell := disks[node].Cells[key]
@@ -161,6 +162,9 @@ func (c *checker) checkUniqueDots(key string, a, b *version.Cell) {
 func (c *checker) checkNoLostWrites(cell *version.Cell, siblings []*sibling, ops []*Op) {
 	seen, mixed := cell.Context().Past, mixed(ops)
 	for _, s := range siblings {
+		if s.W > c.Wiped && c.Durable && !s.ends && !mixed {
+			c.Verdicts.count("write on disk")
+		}
 		v := findDot(cell, s.dot)
 		switch {
 		case v == nil && mixed && slices.ContainsFunc(ops, func(o *Op) bool { return o.mayErase(s.Op, ops) }):
@@ -171,7 +175,7 @@ func (c *checker) checkNoLostWrites(cell *version.Cell, siblings []*sibling, ops
 			c.report(fmt.Sprintf("%v was dropped, though nobody who had seen it has written", s.dot), s.Op)
 		case v != nil && s.Kind == DPut && v.Value != nil && string(v.Value) != s.Value:
 			c.report(fmt.Sprintf("%v holds %q", s.dot, v.Value), s.Op)
-		case v != nil && s.Given != nil && !sameDots(v.Past, s.Given.Past):
+		case v != nil && s.Given != nil && !sameDots(v.Past.With(s.dot, 0), s.Got.Past):
 			c.report(fmt.Sprintf("%v is stored with the past %s", s.dot, dots(v.Past)), s.Op)
 		}
 	}
@@ -199,7 +203,11 @@ func (o *Op) mayInheritExpiry(ops []*Op) bool {
 func (c *checker) checkNoResurrection(cell *version.Cell, siblings []*sibling) {
 	for _, s := range siblings {
 		for _, w := range sortedKeys(s.gone) {
-			if v := findDot(cell, s.dot); v != nil && w > c.Wiped && c.Durable {
+			if w <= c.Wiped || !c.Durable {
+				continue
+			}
+			c.Verdicts.count("replaced on disk")
+			if findDot(cell, s.dot) != nil {
 				c.report(fmt.Sprintf("a disk still holds %v, which an acknowledged write has replaced", s.dot), s.Op, s.gone[w])
 			}
 		}
@@ -227,6 +235,7 @@ func (c *checker) checkFailedWrites(cell *version.Cell, ops []*Op) {
 		if o.Outcome != Failed || o.Kind != Set && o.Kind != DPut {
 			continue
 		}
+		c.Verdicts.count("refused write")
 		for i := range cell.Versions {
 			if string(cell.Versions[i].Value) == o.Value {
 				c.report("a disk holds a value whose write said that nothing was stored", o)

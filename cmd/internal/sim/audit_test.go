@@ -136,8 +136,8 @@ func every(h Holdings, change func(Cells)) {
 // firstDot returns the dot of the first acknowledged operation of a kind.
 func firstDot(ops []*Op, kind Kind, key string) *vclock.Dot {
 	for _, o := range ops {
-		if d, ok := o.dot(); ok && o.Kind == kind && o.Key == key {
-			return &d
+		if d := o.newDots(); len(d) == 1 && o.Kind == kind && o.Key == key {
+			return &d[0]
 		}
 	}
 	return nil

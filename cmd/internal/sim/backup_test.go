@@ -215,13 +215,11 @@ func TestBackups(t *testing.T) {
 	run("slow links", Options{Seed: 1, SyncHigh: time.Millisecond}, false, length, slowLinks)
 	run("rebalancing", Options{Seed: 2, Tables: true}, false, length, changes)
 	run("a dead node", Options{Seed: 3, SyncHigh: time.Millisecond}, true, length, dies)
-	first, runs := uint64(1), 1
-	if *simSeed != 0 {
-		first, runs = *simSeed, *simRuns
-	} else if !testenv.IsLong() {
-		runs = 0
+	var seeds []uint64
+	if testenv.IsLong() {
+		seeds = []uint64{1}
 	}
-	for seed := first; seed < first+uint64(runs); seed++ {
+	for _, seed := range chosenSeeds(seeds) {
 		pace := Pace{MinGap: time.Second, MaxGap: 5 * time.Second, MinFault: 50 * time.Millisecond, MaxFault: 6 * time.Second}
 		steps := Plan(rand.New(rand.NewPCG(seed, 6)), backupNodes, []string{"c1", "c2"}, 3*length, pace, Chaos{Held: true})
 		run(fmt.Sprint("seed=", seed), Options{Seed: seed, SyncHigh: 5 * time.Millisecond}, true, 3*length, steps)

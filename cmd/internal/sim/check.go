@@ -41,10 +41,15 @@ type Rules struct {
 	Faultless bool
 	// Home: the keys have a home site, and nobody has taken it by force.
 	Home bool
+	// ReadOnly: some site may refuse writes, because it is not the home, or is leaving.
+	ReadOnly bool
 	// Suspends: a site may have been suspended.
 	Suspends bool
 	// Loads says of a new site when its last node started.
 	Loads map[string]time.Duration
+
+	// Verdicts, unless it is nil, counts what the checks judge under these rules.
+	Verdicts Verdicts
 }
 
 // mustSee reports whether a read must see a write: their quorums overlap, or every owner has
@@ -107,6 +112,7 @@ func (c *checker) checkKey(ops []*Op) {
 		return
 	}
 	if mixed(ops) {
+		c.checkMixed(ops)
 		return
 	}
 	writers := c.writers(ops)
@@ -122,44 +128,76 @@ func (c *checker) checkKey(ops []*Op) {
 		case r.Kind.reads():
 			c.checkValuesWritten(r, writers)
 			c.checkNotRevived(r, siblings)
-			if r.Kind == DGet {
+			switch {
+			case r.Kind == DGet:
+				c.countFreshness("siblings", r, ops)
 				c.checkRegister(r, siblings)
-			} else if c.Latest && !slices.ContainsFunc(ops, writesSibling) {
+			case slices.ContainsFunc(ops, writesSibling):
+				c.checkNotVanished(r, ops)
+			default:
 				c.checkPlainRead(r, ops, writers)
 			}
-		case r.Kind == Del && r.Number == 0 && c.Latest:
+		case r.Kind == Del && r.Number == 0:
 			c.checkPlainRead(r, ops, writers)
 		}
 	}
-	if c.Faultless {
-		c.checkDistinctIncrs(ops)
-	}
-}
-
-// mixed reports whether a key has seen writes of more than one family.
-func mixed(ops []*Op) bool {
-	families := 0
-	for _, kinds := range [][]Kind{{Set, Del}, {Incr}, {DPut, DDel}} {
-		if slices.ContainsFunc(ops, func(o *Op) bool { return slices.Contains(kinds, o.Kind) }) {
-			families++
-		}
-	}
-	return families > 1
+	c.checkDistinctIncrs(ops)
 }
 
 // checkErrors checks that the workload gets only errors that faults explain.
 func (c *checker) checkErrors(ops []*Op) {
 	for _, o := range ops {
-		if o.wrongType() && !mayMeetOtherType(o, ops) || strings.HasPrefix(o.Err, unexpected) || strings.HasPrefix(o.Err, "BADCONTEXT") ||
-			strings.HasPrefix(o.Err, "ERR") && !slices.ContainsFunc(explained, func(s string) bool { return strings.Contains(o.Err, s) }) {
+		if o.Err == "" {
+			continue
+		}
+		if !o.wrongType() { // the final reads provoke thousands
+			c.Verdicts.count("error")
+		}
+		if !c.explains(o, ops) {
 			c.report("an error that nothing explains", o)
 		}
 	}
 }
 
-// explained are the errors of stopping nodes, of full and broken disks, and of the
-// sibling limit.
-var explained = []string{"shutting down", "nothing was stored", "data directory failed", "too many siblings"}
+// explains lists the errors that an operation may get. The checks of availability say when.
+func (c *checker) explains(o *Op, ops []*Op) bool {
+	says := func(text string) bool { return strings.Contains(o.Err, text) }
+	switch code, _, _ := strings.Cut(o.Err, " "); {
+	case says("internal error"):
+		return false
+	case code == "WRONGTYPE":
+		return mayMeetOtherType(o, ops)
+	case code == "READONLY":
+		return c.ReadOnly
+	case code == "ERR":
+		return says("shutting down") || says("nothing was stored") || says("data directory failed") || o.hasTooManySiblings()
+	}
+	return o.isUnavailable() || o.Err == siteIsLost
+}
+
+func (o *Op) hasTooManySiblings() bool { return strings.Contains(o.Err, "too many siblings") }
+
+// countFreshness counts a verdict if a read must see the last write that was acknowledged before it, and another if
+// that write is so recent that a lagging replica may lack it.
+func (c *checker) countFreshness(check string, r *Op, ops []*Op) {
+	var last *Op
+	for _, w := range ops {
+		if w.settled() < r.Start && w.wrote() && (last == nil || w.End > last.End) {
+			last = w
+		}
+	}
+	if last == nil || !c.mustSee(r, last) {
+		return
+	}
+	if r.Start >= c.Healed {
+		c.Verdicts.count("read after healing")
+		return
+	}
+	c.Verdicts.count(check)
+	if r.Node != last.Node && r.Start < last.End+minLag {
+		c.Verdicts.count("read just after a write")
+	}
+}
 
 func isIncr(o *Op) bool        { return o.Kind == Incr }
 func writesSibling(o *Op) bool { return o.Kind == DPut || o.Kind == DDel }
@@ -179,6 +217,7 @@ func (c *checker) writers(ops []*Op) map[string]*Op {
 // writing.
 func (c *checker) checkValuesWritten(r *Op, writers map[string]*Op) {
 	for _, v := range r.Values {
+		c.Verdicts.count("written value")
 		switch w := writers[v]; {
 		case w == nil:
 			c.report(fmt.Sprintf("%q was never written", v), r)
@@ -195,6 +234,7 @@ func (c *checker) checkValuesWritten(r *Op, writers map[string]*Op) {
 // checkPlainRead checks that a read returns the last write that ended before it, or a write
 // concurrent with or later than that one. A DEL that found nothing counts as a read of nothing.
 func (c *checker) checkPlainRead(r *Op, ops []*Op, writers map[string]*Op) {
+	c.countFreshness("plain key", r, ops)
 	var sources []*Op // the writes that may explain the answer
 	if len(r.Values) > 0 {
 		sources = append(sources, writers[r.Values[0]])
@@ -249,11 +289,22 @@ func (c *checker) superseded(s, r *Op, ops []*Op) *Op {
 		if !c.mustSee(r, w) && (len(r.Values) == 0 || !c.final(w, r)) {
 			continue
 		}
-		if s == nil || s.settled() < never && w.Start > s.settled()+c.clockSlack() && !c.mayOutlive(s, w, r, ops) {
+		if s == nil || c.follows(w, s) && !c.mayOutlive(s, w, r, ops) {
 			return w
 		}
 	}
 	return nil
+}
+
+// follows reports whether the plain write w wins against s: it is later by the clocks, or whatever they say, one of
+// its replicas had s.
+func (c *checker) follows(w, s *Op) bool {
+	return c.Latest && s.settled() < w.Start-c.clockSlack() || c.quorumsMeet(s, w)
+}
+
+// quorumsMeet reports whether a replica of the write w had the earlier write s. A SET has only a write quorum.
+func (c *checker) quorumsMeet(s, w *Op) bool {
+	return c.mustSee(w, s) && (w.Kind != Set || s.W+w.W > c.N)
 }
 
 // mayOutlive reports whether a later write w of another site may have been deleted and collected in a
@@ -267,6 +318,7 @@ func (c *checker) mayOutlive(s, w, r *Op, ops []*Op) bool {
 // checkCounter checks that a counter is at least the sum of the increments acknowledged before
 // the read, and at most the sum of those attempted.
 func (c *checker) checkCounter(r *Op, ops []*Op) {
+	c.countFreshness("counter", r, ops)
 	number := r.Number
 	if len(r.Values) > 0 {
 		n, err := strconv.ParseInt(r.Values[0], 10, 64)
@@ -291,16 +343,23 @@ func (c *checker) checkCounter(r *Op, ops []*Op) {
 	}
 }
 
-// checkDistinctIncrs checks that no two positive increments return the same number.
+// isExclusive reports whether mutual exclusion is promised for an operation.
+func (c *checker) isExclusive(o *Op) bool { return c.Faultless || o.Exclusive }
+
+// checkDistinctIncrs checks that no two positive increments count through the same number.
 func (c *checker) checkDistinctIncrs(ops []*Op) {
 	seen := make(map[int64]*Op)
 	for _, o := range ops {
-		if o.Kind != Incr || o.Outcome != Acked {
+		if o.Kind != Incr || o.Outcome != Acked || !c.isExclusive(o) {
 			continue
 		}
-		if other := seen[o.Number]; other != nil {
-			c.report("two increments answered the same number", other, o)
+		c.Verdicts.count("distinct number")
+		for n := o.Number; n > o.Number-o.By; n-- {
+			if other := seen[n]; other != nil {
+				c.report("two increments answered the same number", other, o)
+				break
+			}
+			seen[n] = o
 		}
-		seen[o.Number] = o
 	}
 }

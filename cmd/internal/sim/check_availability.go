@@ -23,14 +23,18 @@ func (c *checker) writable(names, steady []string, steps []Step, ops []*Op) {
 			steps = steps[1:]
 		}
 		blind := o.Kind == Set || o.Kind == DPut || o.Kind == DDel
-		if !blind || !o.isUnavailable() || o.TwoSites || !slices.Contains(steady, o.Node) {
+		if !blind || o.TwoSites || !slices.Contains(steady, o.Node) {
 			continue
 		}
 		if o.Start < w.changed+detection || len(steps) > 0 && steps[0].At <= o.End || !w.fine(o.Client, o.Node) {
 			continue
 		}
 		group := slices.DeleteFunc(w.island(o.Node), func(name string) bool { return !slices.Contains(steady, name) })
-		if len(group) >= min(o.W, c.N) {
+		if len(group) < min(o.W, c.N) {
+			continue
+		}
+		c.Verdicts.count("writable")
+		if o.isUnavailable() {
 			c.report("a write failed, though these could be reached: "+strings.Join(group, " "), o)
 		}
 	}
@@ -39,7 +43,11 @@ func (c *checker) writable(names, steady []string, steps []Step, ops []*Op) {
 // undisturbed checks that no operation at one of the nodes that stay has failed for lack of nodes.
 func (c *checker) undisturbed(staying []string, ops []*Op) {
 	for _, o := range ops {
-		if o.isUnavailable() && slices.Contains(staying, o.Node) && !o.TwoSites {
+		if !slices.Contains(staying, o.Node) || o.TwoSites {
+			continue
+		}
+		c.Verdicts.count("available without faults")
+		if o.isUnavailable() {
 			c.report("an operation failed, though no node had", o)
 		}
 	}
@@ -106,7 +114,8 @@ func (w *faultState) apply(s Step) {
 			return len(words) == 1 || l == linkName{a, b} || l == linkName{b, a}
 		})
 	case "slow":
-		w.pair("slow", a, b, words[3] != minDelay.String())
+		longest, _ := time.ParseDuration(words[4]) // the fault has run
+		w.pair("slow", a, b, longest > maxLag)
 	case "loss":
 		w.pair("loss", a, b, words[3] != "0")
 	case "hold":

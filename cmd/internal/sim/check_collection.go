@@ -78,9 +78,7 @@ func (c *checker) checkCollection(ops []*Op) {
 		}
 	}
 	k.checkSameOrder()
-	if k.Faultless {
-		k.checkPoppedOnce()
-	}
+	k.checkPoppedOnce()
 	writers := c.writers(ops)
 	for _, r := range ops {
 		switch {
@@ -150,6 +148,7 @@ func (c *checker) knows(r, w *Op) bool { return c.mustSee(r, w) || c.final(w, r)
 
 // checkRead checks the result of a read of the whole collection.
 func (k *collection) checkRead(r *Op) {
+	k.countFreshness("hash or set", r, k.ops)
 	there := make(map[string]bool)
 	for _, v := range r.Values {
 		field, value := v, ""
@@ -265,7 +264,11 @@ func (k *collection) checkType(r *Op) {
 			newest = o
 		}
 	}
-	if newest == nil || slices.ContainsFunc(k.ops, func(o *Op) bool {
+	if newest == nil {
+		return
+	}
+	k.Verdicts.count("type")
+	if slices.ContainsFunc(k.ops, func(o *Op) bool {
 		removes := o.Kind == Del || o.Kind == LTrim || o.Kind.removes()
 		return o.wrote() && (removes || o.Kind.of() == r.Kind.of()) && o.settled() >= newest.Start-k.clockSlack() && o.Start < r.End
 	}) {
@@ -286,6 +289,7 @@ func (k *collection) checkNumber(r *Op, field, value string) {
 		k.report(fmt.Sprintf("%q is not a number", field), r)
 		return
 	}
+	k.Verdicts.count("counter in a field")
 	base := strconv.FormatInt(n-n%unit, 10)
 	k.checkField(r, field, base)
 	if low, high := k.added(r, field, base); n%unit < low || n%unit > high {
@@ -348,6 +352,7 @@ func (c *checker) checkFieldExpiry(ops []*Op) {
 		if r.Kind != HGetAll || r.Outcome != Acked {
 			continue
 		}
+		c.countFreshness("expiring fields", r, ops)
 		shown := make(map[string]bool)
 		for _, pair := range r.Values {
 			name, value, _ := strings.Cut(pair, "=")

@@ -8,6 +8,7 @@ import (
 // checkList checks the result of LRANGE, or of a pop, which shows that nothing was in front of
 // the popped element.
 func (k *collection) checkList(r *Op) {
+	k.countFreshness("list", r, k.ops)
 	shown := r.Values
 	if r.Number == 1 {
 		shown = []string{r.Field}
@@ -91,6 +92,7 @@ func (k *collection) checkTrim(r *Op) {
 		if o.Kind != LTrim || o.Outcome != Acked || !k.knows(r, o) {
 			continue
 		}
+		k.Verdicts.count("trim")
 		left := int64(0)
 		for _, element := range r.Values {
 			if slices.ContainsFunc(k.fields[element], func(a *addition) bool { return k.mustSee(o, a.Op) }) {
@@ -112,6 +114,9 @@ func (k *collection) checkSameOrder() {
 		}
 	}
 	for i, r := range reads {
+		if i > 0 && len(r.Values) > 1 {
+			k.Verdicts.count("order of a list")
+		}
 		at := make(map[string]int)
 		for n, element := range r.Values {
 			at[element] = n + 1
@@ -136,9 +141,10 @@ func (k *collection) checkSameOrder() {
 func (k *collection) checkPoppedOnce() {
 	taken := make(map[string]*Op)
 	for _, o := range k.ops {
-		if !o.Kind.pops() || o.Number == 0 {
+		if !o.Kind.pops() || o.Number == 0 || !k.isExclusive(o) {
 			continue
 		}
+		k.Verdicts.count("popped once")
 		if other := taken[o.Field]; other != nil {
 			k.report("an element was taken twice", other, o)
 		}

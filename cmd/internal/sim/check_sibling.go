@@ -23,7 +23,7 @@ type sibling struct {
 }
 
 // siblings checks that every acknowledged sibling write has a unique dot, and that the context
-// in its reply is exactly the given context plus this dot.
+// in its reply has the given context, this dot, and no further live sibling.
 func (c *checker) siblings(ops []*Op) []*sibling {
 	var all []*sibling
 	minted := make(map[vclock.Dot]*Op)
@@ -31,11 +31,16 @@ func (c *checker) siblings(ops []*Op) []*sibling {
 		if o.Outcome != Acked || o.Kind != DPut && o.Kind != DDel {
 			continue
 		}
-		d, ok := o.dot()
-		if !ok {
+		dots := o.possibleDots(ops)
+		if len(dots) == 0 || !sameDots(o.Got.Past, o.Got.Past.Union(o.givenDots())) {
 			c.report("the context of a write is not what it was given and one dot", o)
 			continue
 		}
+		if len(dots) > 1 { // it covers an uncertain write, whose dot nobody has seen
+			continue
+		}
+		d := dots[0]
+		c.Verdicts.count("unique dot")
 		if other := minted[d]; other != nil {
 			c.report(fmt.Sprintf("dot %v was minted twice", d), other, o)
 		}
@@ -55,6 +60,7 @@ func (c *checker) siblings(ops []*Op) []*sibling {
 	ending := endings(ops, minted)
 	for _, s := range all {
 		s.ends = ending[s.Op]
+		c.checkCompaction(s, all, ops)
 	}
 	return all
 }
@@ -93,21 +99,55 @@ func (s *sibling) replacedBy(o *Op) {
 	}
 }
 
-// dot returns the dot of an acknowledged DPut or DDel.
-func (o *Op) dot() (d vclock.Dot, ok bool) {
-	var given vclock.DotSet
-	if o.Given != nil {
-		given = o.Given.Past
+// possibleDots returns the dots that may be that of an acknowledged DPut or DDel. Its context has only one new dot,
+// unless it was compacted. It then has dots of earlier writes too, and those are left out as far as ops shows them.
+func (o *Op) possibleDots(ops []*Op) []vclock.Dot {
+	dots := o.newDots()
+	if len(dots) < 2 {
+		return dots
 	}
+	return slices.DeleteFunc(dots, func(d vclock.Dot) bool {
+		return slices.ContainsFunc(ops, func(other *Op) bool {
+			return other.Got.Past.Contains(d) && (other.End < o.Start || writesSibling(other) && slices.Equal(other.newDots(), []vclock.Dot{d}))
+		})
+	})
+}
+
+// newDots returns the last dot of each actor in a reply's context, unless the write was given it.
+func (o *Op) newDots() (dots []vclock.Dot) {
 	for _, p := range o.Got.Past {
-		if n := p.Highest(); n > given.Highest(p.Actor) {
-			if ok {
-				return d, false
-			}
-			d, ok = vclock.Dot{Actor: p.Actor, Counter: n}, true
+		if n := p.Highest(); n > o.givenDots().Highest(p.Actor) {
+			dots = append(dots, vclock.Dot{Actor: p.Actor, Counter: n})
 		}
 	}
-	return d, ok && sameDots(o.Got.Past, given.With(d, 0))
+	return dots
+}
+
+func (o *Op) givenDots() vclock.DotSet {
+	if o.Given == nil {
+		return nil
+	}
+	return o.Given.Past
+}
+
+// checkCompaction checks that a write's context covers no live sibling beyond those that the write was given
+// (invariant: compaction erases nothing).
+func (c *checker) checkCompaction(w *sibling, all []*sibling, ops []*Op) {
+	if sameDots(w.Got.Past, w.givenDots().With(w.dot, 0)) {
+		return
+	}
+	c.Verdicts.count("compacted context")
+	for _, s := range all {
+		if s == w || !w.Got.Past.Contains(s.dot) || s.Kind == DDel || s.TTL > 0 || s.first != nil && s.first.Start < w.End {
+			continue
+		}
+		mayReplace := func(o *Op) bool { // without naming what it replaces
+			return !o.Kind.reads() && !writesSibling(o) && o.Outcome != Failed && o.settled() >= s.Start && o.Start < w.End
+		}
+		if !slices.ContainsFunc(ops, mayReplace) {
+			c.report("the context of a write covers a live sibling that it was not given", s.Op, w.Op)
+		}
+	}
 }
 
 // sameDots reports whether two dot sets are equal.

@@ -8,7 +8,8 @@
 //	client.go, session.go  a Redis client that records its operations in a history (history.go)
 //	workload*.go           random client operations
 //	random.go, plan.go     derive a run and its fault schedule from a seed; run.go executes it
-//	check*.go              check the invariants on the history
+//	single_faults.go       runs with one fault at a time, and what the manual allows beside each
+//	check*.go              check the invariants on the history, and count their verdicts (verdicts.go)
 //	sites.go               several sites: their faults, changes and laws
 //	users.go               changes users meanwhile, and checks what the nodes show
 //	renewals.go            renews logins while they end or expire, and checks the outcome

@@ -22,6 +22,7 @@ var exceptions = map[string]string{
 	"mutual exclusion":         "or get the same number from `INCR`.",
 	"no majority of clocks":    "Without a majority, keys expire earlier on some nodes.",
 	"outdated copy":            "reaches no majority, nobody notices that the copy is outdated",
+	"partial failure":          "a partial failure can cause errors for three seconds",
 	"requests in flight":       "Requests in flight at that node, also those forwarded to it, are [uncertain]",
 	"sloppy quorum":            "Each side sees only its own writes.",
 	"suspension":               "the other site's value survives even if it is older",

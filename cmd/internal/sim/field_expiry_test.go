@@ -19,19 +19,11 @@ func TestFieldExpiryUnderFaults(t *testing.T) {
 	if testenv.IsLong() {
 		seeds = append(seeds, 24)
 	}
-	if *simSeed != 0 {
-		seeds = nil
-		for i := range *simRuns {
-			seeds = append(seeds, *simSeed+uint64(i))
-		}
-	}
-	for _, seed := range seeds {
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			r := Draw(seed)
-			r.Load.ExpiringFields = 80
-			randomRun(t, r)
-		})
-	}
+	runSeeds(t, func(seed uint64) Run {
+		r := Draw(seed)
+		r.Load.ExpiringFields = 80
+		return r
+	}, chosenSeeds(seeds))
 }
 
 // While fields expire, every command sees exactly the others: in a small and in a large hash, and

@@ -28,6 +28,7 @@ func (r Run) finalReads(c *Cluster, h *History, held Cells) (broken []string, er
 			s.Do(reads...)
 			after := time.Now().UnixMilli()
 			for _, o := range reads {
+				r.verdicts.count("final read")
 				if o.Outcome != Acked && !o.wrongType() {
 					broken = append(broken, "a key cannot be read when all is well\n    "+o.String())
 				} else if !o.shows(held[key], before) && !o.shows(held[key], after) {

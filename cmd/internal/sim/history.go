@@ -14,8 +14,8 @@ import (
 )
 
 // Kind is the type of a client operation. Most keys see only one family: Set, Get and Del; Incr
-// and Get; DPut, DDel, DGet and Get; or the operations of a hash, a set or a list. For keys
-// that mix families, only the invariants that hold for every key are checked.
+// and Get; DPut, DDel, DGet and Get; or the operations of a hash, a set or a list. Keys that
+// mix families have checks of their own.
 type Kind uint8
 
 // The kinds of operations.
@@ -111,6 +111,7 @@ type Op struct {
 	Given        *version.Context // DPut, DDel; nil: none
 	Start, End   time.Duration
 	Strict       bool // enough owners worked for its quorums, and reached each other
+	Exclusive    bool // no fault allowed its slot a second leader
 
 	Outcome Outcome
 	Err     string          // why it is not Acked

@@ -10,7 +10,7 @@ import (
 
 func TestFixedSeedsChangeEveryKnob(t *testing.T) {
 	t.Parallel()
-	changed := []string{"TableBytes", "ContextSlack"} // by Run.Do
+	changed := []string{"TableBytes"} // by Run.Do
 	for _, seed := range fixedSeeds {
 		changed = append(changed, changedKnobs(drawKnobs(seed))...)
 	}

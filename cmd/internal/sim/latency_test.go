@@ -11,7 +11,7 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
-// The tests in this file check in virtual time the bounds that only make test-long asks of real processes.
+// The tests in this file check in virtual time the bounds that only make release-check asks of real processes.
 
 var threeNodes = []string{"n1", "n2", "n3"}
 

@@ -17,6 +17,7 @@ import (
 type Step struct {
 	At, Took time.Duration
 	Fault    string
+	outage   *outage // that begins with this step, in a run with one fault at a time
 }
 
 // String prints the step as a line of a transcript.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -28,10 +29,13 @@ type Run struct {
 	Calm       bool          // without faults within a site; nodes may join
 	Pace       Pace
 	Chaos      Chaos
-	WrongClock time.Duration // how far the wall clock of a single node jumps; 0: it does not
-	SyncHigh   time.Duration // the longest sync of a log
-	Older      peer.Version  // some nodes start as a release that speaks at most this version; 0: none
-	Lying      bool          // disks skip syncs; never drawn, as no code can survive it
+	WrongClock time.Duration        // how far the wall clock of a single node jumps; 0: it does not
+	SyncHigh   time.Duration        // the longest sync of a log
+	Older      peer.Version         // some nodes start as a release that speaks at most this version; 0: none
+	Lying      bool                 // disks skip syncs; never drawn, as no code can survive it
+	Sabotage   func(*config.Config) // changes the nodes' settings, unknown to the checks; never drawn
+
+	verdicts Verdicts
 }
 
 // manyPairs is a --clock-max that no run reaches: a truncated vector clock could not be
@@ -41,8 +45,16 @@ const manyPairs = 1000
 // collectionLimit is how long tombstone collection may take while all members are up.
 const collectionLimit = 20 * time.Minute
 
-// Draw returns the run of a seed.
+// Draw returns the run of a seed. Two seeds in seven have one fault at a time.
 func Draw(seed uint64) Run {
+	if seed%7 < 2 {
+		return drawSingleFaults(seed)
+	}
+	return drawOverlappingFaults(seed)
+}
+
+// drawOverlappingFaults returns a run with any settings, in which a fault need not wait for the end of another.
+func drawOverlappingFaults(seed uint64) Run {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	oneIn := func(n int) bool { return rng.IntN(n) == 0 }
 	r := Run{Seed: seed, N: 3, R: 2, W: 2, Durability: "always", Rounds: 1, Calm: oneIn(16), Knobs: drawKnobs(seed)}
@@ -114,7 +126,7 @@ func Draw(seed uint64) Run {
 func DrawWithSites(seed uint64) Run {
 	rng := rand.New(rand.NewPCG(seed, 8))
 	oneIn := func(n int) bool { return rng.IntN(n) == 0 }
-	r := Draw(seed)
+	r := drawOverlappingFaults(seed)
 	r.Load.Hub, r.Load.Transactional, r.Load.TwoSites, r.Calm = "", oneIn(4), rng.IntN(3), oneIn(3)
 	r.Length, r.Pace, r.Load.MinThink, r.Load.MaxThink = 15*time.Second, dense, time.Millisecond, 60*time.Millisecond
 	if r.Rounds = min(r.Rounds, 2); r.Rounds == 1 && oneIn(3) { // keys are born, deleted and collected in a suspension
@@ -192,7 +204,7 @@ func (r Run) rules(settled ...time.Duration) Rules {
 	rules := Rules{
 		N: min(r.N, r.Nodes), Clocks: r.Chaos.Skews == 0, Latest: r.Chaos.Skews == 0 || r.Calm, Faultless: r.Calm,
 		Durable: r.Durability == "always" || r.Durability == "one" && !r.Chaos.Wipe || r.Calm,
-		From:    never, Settled: settled, Healed: never,
+		From:    never, Settled: settled, Healed: never, Verdicts: r.verdicts,
 	}
 	if r.WrongClock > 0 {
 		rules.Drift = sampledClockError
@@ -208,6 +220,7 @@ func (r Run) rules(settled ...time.Duration) Rules {
 	}
 	if r.Sites.Nodes != nil {
 		rules.N, rules.Home = min(r.N, slices.Max(r.Sites.Nodes)), r.Sites.Home
+		rules.ReadOnly = r.Sites.Home || r.Sites.Leaving != "" || r.Sites.Lost != ""
 		rules.Faultless = rules.Faultless && r.Sites.Home
 	}
 	if n := len(settled); n > 0 {
@@ -222,7 +235,7 @@ func (r Run) String() string {
 	if r.Sites.Nodes != nil {
 		sites = fmt.Sprintf(" in sites %+v, transactional=%v", r.Sites, r.Load.Transactional)
 	}
-	return fmt.Sprintf("seed %d: %d nodes%s, N/R/W %d/%d/%d, %s, %s, %d×%v, pause %v, linger %v, %d clients, %d keys, fresh=%v, values +%d, calm=%v, older=%v, chaos=%+v, wrong clock %v, sync≤%v, knobs=%v",
+	return fmt.Sprintf("seed %d: %d nodes%s, N/R/W %d/%d/%d, %s, %s, %d×%v, pause %v, linger %v, %d clients, %d keys, fresh=%v, values +%d, calm=%v, single faults=%v, older=%v, chaos=%+v, wrong clock %v, sync≤%v, knobs=%v",
 		r.Seed, r.Nodes, sites, r.N, r.R, r.W, r.Durability, r.Placement, r.Rounds, r.Length, r.Pause, r.Linger,
-		r.Load.Clients, r.Load.Keys, r.Load.Fresh, r.Load.Padding, r.Calm, r.Older, r.Chaos, r.WrongClock, r.SyncHigh, changedKnobs(r.Knobs))
+		r.Load.Clients, r.Load.Keys, r.Load.Fresh, r.Load.Padding, r.Calm, r.Pace == single, r.Older, r.Chaos, r.WrongClock, r.SyncHigh, changedKnobs(r.Knobs))
 }

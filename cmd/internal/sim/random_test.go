@@ -26,12 +26,12 @@ var (
 	simLog   = flag.String("sim.log", "", "file for the nodes' log and the history of the last run")
 )
 
-// fixedSeeds are the seeds of `make test-long`. Together they cover most of what Draw can
-// draw. shortSeeds have every kind of membership change, and are run every time. Under
-// -race only the first ones are run. `make soak` runs new seeds.
+// fixedSeeds are the seeds of the long level. Together they cover most of what Draw can
+// draw. shortSeeds are those of CI. They have every kind of membership change, and the last two
+// have one fault at a time. `make soak` runs new seeds.
 var (
 	fixedSeeds = append(shortSeeds, 24, 47, 53, 37, 3, 4, 6, 9, 10, 19, 25, 33, 39)
-	shortSeeds = []uint64{2, 17, 59}
+	shortSeeds = []uint64{2, 17, 59, 7, 8}
 )
 
 // hang is a run's limit in real time. A synctest bubble stops for ever if a goroutine waits
@@ -58,10 +58,7 @@ func simulate(t *testing.T, test func(*testing.T)) {
 // TestRandom runs random faults under a random load and checks the invariants.
 func TestRandom(t *testing.T) {
 	seeds := fixedSeeds
-	switch {
-	case testenv.Race:
-		seeds = seeds[:4]
-	case !testenv.IsLong():
+	if !testenv.IsLong() || testenv.Race {
 		seeds = shortSeeds
 	}
 	runSeeds(t, Draw, chosenSeeds(seeds), "join", "leave", "remove", "replace", "set")
@@ -78,9 +75,9 @@ func TestRandomSites(t *testing.T) {
 
 // TestRandomScripts is TestRandom and TestRandomSites, in turns, with most commands in scripts.
 func TestRandomScripts(t *testing.T) {
-	seeds := []uint64{2, 31, 17, 24, 59, 23, 47, 53, 37, 11}
+	seeds := []uint64{2, 31, 21, 17, 24, 59, 23, 47, 53, 37, 11}
 	if !testenv.IsLong() || testenv.Race {
-		seeds = seeds[:2]
+		seeds = seeds[:3]
 	}
 	runSeeds(t, func(seed uint64) Run {
 		r := Draw(seed)
@@ -103,13 +100,17 @@ func chosenSeeds(fixed []uint64) (seeds []uint64) {
 	return seeds
 }
 
-// runSeeds runs seeds. Among the fixed ones, some kinds of changes have to take effect.
+// runSeeds runs seeds. The fixed ones must reach the test's floors, and some kinds of changes have to take effect among them.
 func runSeeds(t *testing.T, draw func(uint64) Run, seeds []uint64, kinds ...string) {
-	changed, ran := map[string]int{}, 0
+	changed, verdicts, ran := map[string]int{}, Verdicts{}, 0
 	for _, seed := range seeds {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			for kind, n := range randomRun(t, draw(seed)) {
+			res := randomRun(t, draw(seed))
+			for kind, n := range res.Changes {
 				changed[kind] += n
+			}
+			for check, n := range res.Verdicts {
+				verdicts[check] += n
 			}
 			ran++
 		})
@@ -117,6 +118,7 @@ func runSeeds(t *testing.T, draw func(uint64) Run, seeds []uint64, kinds ...stri
 	if *simSeed != 0 || ran < len(seeds) {
 		return
 	}
+	wantFloors(t, verdicts)
 	for _, kind := range kinds {
 		if changed[kind] == 0 {
 			t.Errorf("in none of the fixed runs a %s took effect: %v", kind, changed)
@@ -132,8 +134,8 @@ func (r Run) costs() time.Duration {
 	return idle + time.Duration(r.Nodes)*r.Linger + joins + requests*100*time.Millisecond
 }
 
-// randomRun returns how many membership changes took effect, by kind.
-func randomRun(t *testing.T, r Run) map[string]int {
+// randomRun fails the test if a run violates an invariant.
+func randomRun(t *testing.T, r Run) Result {
 	if r.Lying = *simLie; *simMost != 0 {
 		r.Length = min(r.Length, *simMost)
 	}
@@ -161,14 +163,15 @@ func randomRun(t *testing.T, r Run) map[string]int {
 	}
 	t.Logf("%v: %d faults, members changed: %v, %d ok, %d failed, %d uncertain, %d changes to users, in %v", r, len(res.Steps), res.Changes,
 		outcomes[Acked], outcomes[Failed], outcomes[Uncertain], res.Users.Acked(), time.Since(begin).Round(time.Millisecond))
+	t.Logf("verdicts: %v", res.Verdicts)
 	if *simLog != "" {
 		saveLog(t, log, res)
 	}
 	if len(res.Broken) > 0 {
 		t.Errorf("%s\n%s\nfaults:\n%s\nthe last writes before the first violation:\n%s",
-			replayHint(r), strings.Join(dropSimilar(res.Broken), "\n"), lines(res.Steps), lines(writesBefore(res.Broken[0], res.Ops)))
+			replayHint(t, r.Seed), strings.Join(dropSimilar(res.Broken), "\n"), lines(res.Steps), lines(writesBefore(res.Broken[0], res.Ops)))
 	}
-	return res.Changes
+	return res
 }
 
 // writesBefore returns the last writes to a violation's key. The same seed may never give that history again.
@@ -183,18 +186,17 @@ func writesBefore(violation string, ops []*Op) []*Op {
 }
 
 // replayHint says how to repeat the run of a seed. Natively, goroutines interleave in any order.
-// Only under cmd/internal/replay does a seed always give the same execution.
-func replayHint(r Run) string {
-	seed := r.Seed
-	switch {
-	case *simAgain != "":
+// Only under cmd/internal/replay, which runs TestRandom, does a seed always give the same execution.
+func replayHint(t *testing.T, seed uint64) string {
+	if *simAgain != "" {
 		return *simAgain
-	case r.Sites.Nodes != nil:
-		return fmt.Sprintf("go test ./cmd/internal/sim -run 'TestRandomSites$' -sim.seed=%d", seed)
 	}
-	return fmt.Sprintf(`go test ./cmd/internal/sim -run 'TestRandom$' -sim.seed=%d
-    may need some runs to fail again; make replay SEED=%d ORDERS=8
-    looks for an order of goroutines in which it fails every time`, seed, seed)
+	test, _, _ := strings.Cut(t.Name(), "/")
+	hint := fmt.Sprintf("go test ./cmd/internal/sim -run '%s$' -sim.seed=%d\n    may need some runs to fail again", test, seed)
+	if test == "TestRandom" {
+		hint += fmt.Sprintf("; make replay SEED=%d ORDERS=8\n    looks for an order of goroutines in which it fails every time", seed)
+	}
+	return hint
 }
 
 // maxAlike is how many similar violations are shown.

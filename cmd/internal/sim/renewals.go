@@ -168,6 +168,7 @@ func (r Run) checkLogins(ls *logins) (broken []string) {
 		case l.change == l.extension:
 			want = []string{l.value}
 		}
+		r.verdicts.count("login")
 		if got := ls.send(ls.cluster.Names()[0], l, l.read); !slices.Contains(want, got) {
 			broken = append(broken, fmt.Sprintf("a change to a login is undone: %q of %v at %s, on %d bytes; now it is %.40s",
 				l.expand(l.change.command), l.at, l.node, len(l.value), got))

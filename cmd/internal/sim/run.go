@@ -22,21 +22,29 @@ type Result struct {
 	Ops    []*Op
 	Broken []string
 	// Changes counts the membership changes that took effect, by kind.
-	Changes map[string]int
-	Users   *UserHistory
+	Changes  map[string]int
+	Users    *UserHistory
+	Verdicts Verdicts
+
+	settled []time.Duration // after each round
+	members []string        // in the end
 }
 
 // Do executes the run, within a bubble. It fails if the cluster could not be run to the end.
 // Invariant violations are not errors: they are in the result.
 func (r Run) Do(log *Log) (res Result, err error) {
 	r.Knobs = cmp.Or(r.Knobs, knobs.Default())
-	r.Knobs.ContextSlack = 0 // the checker finds a write's dot by comparing its two contexts
+	r.verdicts = Verdicts{}
+	res.Verdicts = r.verdicts
 	c := NewCluster(Options{
 		Seed: r.Seed, SyncLow: r.SyncHigh / 10, SyncHigh: r.SyncHigh, Lying: r.Lying, Older: r.Older, Tables: r.SyncHigh == 0 && !r.Chaos.Disks,
 		WAN: r.Sites.Delay, SuspendAfter: r.Sites.SuspendAfter, Knobs: r.Knobs,
 		Configure: func(_ string, cfg *config.Config) {
 			cfg.N, cfg.R, cfg.W, cfg.Durability, cfg.ClockMax = r.N, r.R, r.W, r.Durability, manyPairs
 			cfg.Placement = r.Placement
+			if r.Sabotage != nil {
+				r.Sabotage(cfg)
+			}
 		},
 	})
 	c.Log = log
@@ -48,7 +56,6 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	r.Load.Known = make(map[string]map[string][]version.Context)
 	res.Users = &UserHistory{clock: h, calm: r.Calm && r.Sites.Nodes == nil && len(r.Chaos.Join) == 0 && !r.Chaos.Change}
 	logins := newLogins(c, h)
-	var settled []time.Duration
 	for round := range r.Rounds {
 		steps, err := r.runWithFaults(c, h, res.Users, logins, round)
 		res.Steps = append(res.Steps, steps...)
@@ -64,7 +71,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 		if res.Ops = h.Ops(); err != nil {
 			return res, err
 		}
-		settled = append(settled, h.Since())
+		res.settled = append(res.settled, h.Since())
 		time.Sleep(r.Pause)
 	}
 	res.Changes = c.changes(r.Nodes)
@@ -84,13 +91,21 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	if err != nil {
 		return res, err
 	}
-	res.Broken, err = r.audit(c, h, r.rules(settled...))
-	res.Broken = append(missed, res.Broken...)
-	res.Ops = h.Ops()
-	rules := r.rules(settled...)
+	res.Broken, err = r.audit(c, h, r.rules(res.settled...))
+	res.Ops, res.members = h.Ops(), c.Names()
+	res.Broken = slices.Concat(missed, res.Broken, r.checkHistory(res), res.Users.check(r.verdicts))
+	return res, err
+}
+
+// checkHistory returns the violations that the clients' operations show.
+func (r Run) checkHistory(res Result) []string {
+	rules := r.rules(res.settled...)
 	rules.Suspends = r.Sites.SuspendAfter < time.Hour || slices.ContainsFunc(res.Steps, func(s Step) bool { return strings.Contains(s.Fault, "suspend") })
 	rules.Hubs = hubSpans(r.names(), res.Steps)
-	if rules.Durable {
+	c := checker{Rules: rules}
+	if r.Pace == single {
+		c.checkSingleFaults(r.Nodes, res.Steps, res.Ops)
+	} else if rules.Durable {
 		for _, names := range r.stayingBySite() {
 			markStrict(r.N, names, res.Steps, res.Ops)
 		}
@@ -100,11 +115,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 			rules.Loads = map[string]time.Duration{r.Sites.Late: s.At}
 		}
 	}
-	res.Broken = append(res.Broken, Check(rules, res.Ops)...)
-	res.Broken = append(res.Broken, r.writable(res, c.Names())...)
-	res.Broken = append(res.Broken, r.undisturbed(res, c.Names())...)
-	res.Broken = append(res.Broken, res.Users.check()...)
-	return res, err
+	return slices.Concat(c.violations, Check(rules, res.Ops), r.writable(res), r.undisturbed(res))
 }
 
 // awaitFieldExpiries waits until the workload's fields have expired. Their removals are writes, which must not
@@ -117,8 +128,8 @@ func awaitFieldExpiries(h *History) {
 	}
 }
 
-// writable checks the invariant of write availability. members are those in the end.
-func (r Run) writable(res Result, members []string) []string {
+// writable checks the invariant of write availability.
+func (r Run) writable(res Result) []string {
 	if r.Load.Transactional || r.Load.Scripted { // their writes are not blind (exception: commands that read first)
 		return nil
 	}
@@ -126,20 +137,20 @@ func (r Run) writable(res Result, members []string) []string {
 	for _, names := range r.stayingBySite() {
 		c.N = min(r.N, len(names)+len(r.Chaos.Join))
 		steady := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-			return !slices.Contains(members, name) || slices.ContainsFunc(res.Steps, func(s Step) bool { return s.losesDisk() == name })
+			return !slices.Contains(res.members, name) || slices.ContainsFunc(res.Steps, func(s Step) bool { return s.losesDisk() == name })
 		})
 		c.writable(names, steady, res.Steps, res.Ops)
 	}
 	return c.violations
 }
 
-// undisturbed checks the invariant of planned changes, in runs without faults. members are those in the end.
-func (r Run) undisturbed(res Result, members []string) []string {
+// undisturbed checks the invariant of planned changes, in runs without faults.
+func (r Run) undisturbed(res Result) []string {
 	if !r.Calm {
 		return nil
 	}
 	c := checker{Rules: r.rules()}
-	staying := slices.DeleteFunc(r.staying(), func(name string) bool { return !slices.Contains(members, name) })
+	staying := slices.DeleteFunc(r.staying(), func(name string) bool { return !slices.Contains(res.members, name) })
 	c.undisturbed(staying, res.Ops)
 	if r.Sites.Nodes != nil && len(r.Chaos.Join) == 0 && !r.Chaos.Change {
 		c.local(2*r.Sites.Delay, staying, res.Ops)
@@ -182,6 +193,8 @@ func (r Run) runWithFaults(c *Cluster, h *History, users *UserHistory, logins *l
 	switch {
 	case r.Calm:
 		steps = inOrder(append(Joins(rng, r.Length, chaos.Join), clockJumps(rng, r.Length, r.names(), chaos.Skews)...))
+	case r.Pace == single:
+		steps = planSingleFaults(rng, r.names(), r.Length)
 	case r.Load.Hub != "":
 		steps = planHubCuts(rng, r.names(), r.Load.Hub, r.Length, r.Pace)
 	default:

@@ -270,12 +270,15 @@ func (p *sitePlanner) lose(at time.Duration) {
 	}
 }
 
+// siteIsLost is the Err of a write that excuseLost has made uncertain.
+const siteIsLost = "its site is lost"
+
 // excuseLost makes the writes of a lost site uncertain, unless a second site has acknowledged them (law 6
 // of sites; exception: lost site). A pop is delivered without that (exception: unconfirmed pop).
 func (s Sites) excuseLost(ops []*Op) {
 	for _, o := range ops {
 		if s.Lost != "" && siteOf(o.Node) == s.Lost && o.Outcome == Acked && o.wrote() && (!o.TwoSites || o.Kind.pops()) {
-			o.Outcome, o.Err = Uncertain, "its site is lost"
+			o.Outcome, o.Err = Uncertain, siteIsLost
 		}
 	}
 }
@@ -298,7 +301,11 @@ func (c *checker) mayBeCollectedApart(w, other *Op) bool {
 // local checks that no operation has waited for a round trip to another site (law 2 of sites).
 func (c *checker) local(roundTrip time.Duration, staying []string, ops []*Op) {
 	for _, o := range ops {
-		if o.End-o.Start >= roundTrip && slices.Contains(staying, o.Node) && !o.TwoSites {
+		if !slices.Contains(staying, o.Node) || o.TwoSites {
+			continue
+		}
+		c.Verdicts.count("local to its site")
+		if o.End-o.Start >= roundTrip {
 			c.report("an operation has waited for another site", o)
 		}
 	}

@@ -192,12 +192,15 @@ func (u *UserHistory) Acked() (n int) {
 }
 
 // check returns the violations (invariant: revocations last).
-func (u *UserHistory) check() (broken []string) {
+func (u *UserHistory) check(verdicts Verdicts) (broken []string) {
 	for _, g := range u.grants {
 		if u.calm && g.outcome != Acked {
 			broken = append(broken, fmt.Sprintf("users: a change has failed without a fault: %s", g.word))
 		}
 		for _, l := range u.listings {
+			if g.granted < l.since {
+				verdicts.count("users")
+			}
 			var what string
 			switch shown := slices.Contains(l.words, g.word); {
 			case shown && g.outcome == Failed:

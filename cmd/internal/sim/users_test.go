@@ -14,23 +14,18 @@ import (
 
 // TestRandomUsers runs the faults of further seeds with hardly any load but the changes to users.
 func TestRandomUsers(t *testing.T) {
-	first, runs := uint64(100), 2
-	if testenv.IsLong() {
-		runs = 4
+	seeds := []uint64{100, 101, 102, 103}
+	if !testenv.IsLong() {
+		seeds = seeds[:2]
 	}
-	if *simSeed != 0 {
-		first, runs = *simSeed, *simRuns
-	}
-	for seed := first; seed < first+uint64(runs); seed++ {
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			r := Draw(seed)
-			r.Nodes, r.Length, r.Pace, r.Rounds, r.Pause, r.Linger = min(r.Nodes, 7), 15*time.Second, dense, min(r.Rounds, 2), 0, 0
-			r.Load.MinThink, r.Load.MaxThink, r.Load.Hub = time.Second, 2*time.Second, ""
-			r.Chaos.Rollback = false
-			r.Chaos.Disks = false // compacting a full disk that is slow and nearly idle stops virtual time
-			randomRun(t, r)
-		})
-	}
+	runSeeds(t, func(seed uint64) Run {
+		r := drawOverlappingFaults(seed)
+		r.Nodes, r.Length, r.Pace, r.Rounds, r.Pause, r.Linger = min(r.Nodes, 7), 15*time.Second, dense, min(r.Rounds, 2), 0, 0
+		r.Load.MinThink, r.Load.MaxThink, r.Load.Hub = time.Second, 2*time.Second, ""
+		r.Chaos.Rollback = false
+		r.Chaos.Disks = false // compacting a full disk that is slow and nearly idle stops virtual time
+		return r
+	}, chosenSeeds(seeds))
 }
 
 // A site that leaves may have a majority of the members. No change must leave with it (invariant: revocations last).
@@ -65,7 +60,7 @@ func TestUserCheckFindsViolations(t *testing.T) {
 		{refused, listing{words: []string{"w"}}, "has taken effect"},
 	} {
 		u := UserHistory{grants: []*grant{&c.grant}, listings: []listing{c.listing}}
-		if got := strings.Join(u.check(), "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if got := strings.Join(u.check(nil), "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%+v, %+v: got %q, want %q", c.grant, c.listing, got, c.want)
 		}
 	}

@@ -42,6 +42,8 @@ type Workload struct {
 	Transactional bool
 	// Scripted: two of three clients send each command through a script.
 	Scripted bool
+	// ReadsBack: a client often reads what it has just written, through any node.
+	ReadsBack bool
 	// TwoSites is how many of the clients ask for DQUORUM SITES 2.
 	TwoSites int
 }
@@ -51,6 +53,7 @@ const (
 	chanceMove     = 3  // of switching to another node before a request
 	chanceLeave    = 50 // of leaving a node that did not answer
 	chancePipeline = 10
+	chanceReadBack = 40
 	maxPipeline    = 5
 	keptContexts   = 3  // that a client remembers of a key
 	chanceLater    = 10 // of reading a key that is no longer in use
@@ -128,6 +131,11 @@ func (k *worker) run(ctx context.Context) {
 		if k.session.Do(ops...) && k.chance(chanceLeave) {
 			k.move()
 		}
+		if k.ReadsBack && ops[0].wrote() && k.chance(chanceReadBack) {
+			k.move()
+			time.Sleep(time.Microsecond) // operations that touch in time count as concurrent
+			k.session.Do(ops[0].readBack())
+		}
 		if ops[0].isStreamed() && k.chance(50) {
 			k.session.consume(ops[0].Key)
 		}
@@ -135,6 +143,15 @@ func (k *worker) run(ctx context.Context) {
 			k.remember(o)
 		}
 	}
+}
+
+// readBack returns a read of the key that o writes.
+func (o *Op) readBack() *Op {
+	if writesSibling(o) {
+		return &Op{Kind: DGet, Key: o.Key}
+	}
+	reads := map[version.Kind]Kind{version.String: Get, version.Set: SMembers, version.Hash: HGetAll, version.List: LRange}
+	return &Op{Kind: reads[o.Kind.of()], Key: o.Key}
 }
 
 func (k *worker) chance(percent int) bool { return k.rng.IntN(100) < percent }

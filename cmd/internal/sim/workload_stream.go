@@ -111,6 +111,7 @@ func (r Run) checkDelivered(c *Cluster, h *History) (broken []string, err error)
 		}
 		pending := FormatReply(found, nil)
 		for _, e := range entries {
+			r.verdicts.count("delivered entry")
 			if id, _, err := entryIn(e); err != nil || !strings.Contains(pending, "["+id.String()+" ") {
 				broken = append(broken, fmt.Sprintf("no consumer of %s ever got %s", key, FormatReply(e, err)))
 			}
