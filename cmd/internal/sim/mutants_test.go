@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"os"
@@ -12,14 +13,20 @@ import (
 	"testing"
 )
 
-var simMutants = flag.String("sim.mutants", "", "which of testdata/mutations to try: a substring of their names, all, or quick")
+var simMutants = flag.String("sim.mutants", "", "which of testdata/mutations to try: a substring of their names, all, quick, or guarantees")
 
 // mutation is a patch that plants one bug. Its header has three lines:
 //
 //	what: the bug, in words
 //	invariant: the names of the invariants that the bug breaks
 //	caught by: the test command that must fail
-type mutation struct{ name, path, what, invariant, caughtBy string }
+//
+// A mutation that breaks a row of the manual's table of guarantees has more:
+//
+//	guarantee: the first words of that row
+//	random run: the random test that must fail, if the first command is not one
+//	violation: a pattern for that test's output, so that no other failure counts
+type mutation struct{ name, path, what, invariant, caughtBy, guarantee, randomRun, violation string }
 
 func mutations(t *testing.T) (root string, all []mutation) {
 	t.Helper()
@@ -41,12 +48,15 @@ func mutations(t *testing.T) (root string, all []mutation) {
 			t.Fatal(err)
 		}
 		header, _, _ := strings.Cut(string(text), "\ndiff ")
-		for key, field := range map[string]*string{"what": &m.what, "invariant": &m.invariant, "caught by": &m.caughtBy} {
-			if found := regexp.MustCompile(`(?m)^` + key + `: (.+)$`).FindStringSubmatch(header); found != nil {
-				*field = found[1]
-			} else {
-				t.Errorf("%s does not begin with a line %q", path, key+": …")
-			}
+		field := func(key string) string {
+			_, rest, _ := strings.Cut("\n"+header, "\n"+key+": ")
+			line, _, _ := strings.Cut(rest, "\n")
+			return line
+		}
+		m.what, m.invariant, m.caughtBy = field("what"), field("invariant"), field("caught by")
+		m.guarantee, m.randomRun, m.violation = field("guarantee"), cmp.Or(field("random run"), m.caughtBy), field("violation")
+		if m.what == "" || m.invariant == "" || m.caughtBy == "" {
+			t.Errorf(`%s does not begin with the lines "what: …", "invariant: …" and "caught by: …"`, path)
 		}
 		all = append(all, m)
 	}
@@ -74,6 +84,8 @@ func chosenMutations(t *testing.T, all []mutation) []mutation {
 	switch *simMutants {
 	case "all":
 		return all
+	case "guarantees":
+		return slices.DeleteFunc(all, func(m mutation) bool { return m.guarantee == "" })
 	case "quick":
 		return quickMutations(t, all)
 	}
@@ -94,6 +106,25 @@ func TestMutationsApply(t *testing.T) {
 	}
 }
 
+// Each row of the table of guarantees has a mutation that random clients catch, with the seeds of CI.
+func TestGuaranteesHaveMutants(t *testing.T) {
+	_, all := mutations(t)
+	_, table, _ := strings.Cut(readUnwrapped(t, "../../../docs/guide/consistency.md"), "## Guarantees")
+	table, _, _ = strings.Cut(table, "## ")
+	rows := regexp.MustCompile(`\| \| \*\*([^*]+)`).FindAllStringSubmatch(table, -1)
+	if len(rows) == 0 {
+		t.Fatal("the manual has no table of guarantees")
+	}
+	random := regexp.MustCompile(`sim -short -run 'Test(Random|Bank|Backups|Linearizability)\$`)
+	for _, row := range rows {
+		if !slices.ContainsFunc(all, func(m mutation) bool {
+			return m.guarantee != "" && strings.HasPrefix(row[1], m.guarantee) && m.violation != "" && random.MatchString(m.randomRun)
+		}) {
+			t.Errorf("no random run catches a mutant of %q", row[1])
+		}
+	}
+}
+
 // TestMutants applies each mutation to a copy of the tree. The command in the mutation's header
 // must pass without the patch and fail with it.
 func TestMutants(t *testing.T) {
@@ -102,6 +133,7 @@ func TestMutants(t *testing.T) {
 	}
 	root, all := mutations(t)
 	t.Setenv("RAPID_NOFAILFILE", "true") // later mutations would try such a file first
+	t.Setenv("DYNARING_TEST_LEVEL", "")  // each command has its own
 	t.Setenv("RAPID_SHRINKTIME", "1ms")
 	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -vet=off -count=1")
 	tree := t.TempDir()
@@ -111,6 +143,9 @@ func TestMutants(t *testing.T) {
 	passes := map[string]bool{} // commands that succeed on the unpatched code
 	for _, m := range chosenMutations(t, all) {
 		t.Run(m.name, func(t *testing.T) {
+			if *simMutants == "guarantees" {
+				m.caughtBy = m.randomRun
+			}
 			if !passes[m.caughtBy] {
 				if out, err := run(tree, "sh", "-c", m.caughtBy); err != nil {
 					t.Fatalf("fails without the mutation: %v\n%s", err, tail(out))
@@ -126,8 +161,10 @@ func TestMutants(t *testing.T) {
 				}
 			}()
 			command := m.caughtBy
-			if *simMutants == "quick" { // no seed fixes Go's scheduler, and make test-long must not fail by chance
+			if *simMutants == "quick" { // no seed fixes Go's scheduler, and make release-check must not fail by chance
 				command += " -count=10 -failfast"
+			} else if m.caughtBy == m.randomRun && m.guarantee != "" {
+				command += " -count=3 -failfast"
 			}
 			out, err := run(tree, "sh", "-c", command)
 			var exit *exec.ExitError
@@ -138,6 +175,8 @@ func TestMutants(t *testing.T) {
 				t.Errorf("survives: %s\n%s", m.what, tail(out))
 			case !errors.As(err, &exit) || !strings.Contains(out, "FAIL") && !strings.Contains(out, "panic:"):
 				t.Errorf("%v\n%s", err, tail(out))
+			case m.caughtBy == m.randomRun && !regexp.MustCompile(m.violation).MatchString(out):
+				t.Errorf("fails, but not with %q\n%s", m.violation, tail(out))
 			}
 		})
 	}
