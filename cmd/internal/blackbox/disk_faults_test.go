@@ -16,7 +16,7 @@ func TestSlowDisk(t *testing.T) {
 	for _, k := range []struct {
 		name, durability string
 		nodes            int
-		long             bool // for make test-long: the other cases cover the same
+		long             bool // for make release-check: the other cases cover the same
 	}{
 		{"three nodes, always", "always", 3, true},
 		{"five nodes, always", "always", 5, false},

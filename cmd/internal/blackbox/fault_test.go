@@ -138,7 +138,7 @@ func TestAllKilled(t *testing.T) {
 		durability string
 		wiped      bool
 		forgets    bool // writes of the last second, acknowledged from memory, may be lost
-		long       bool // for make test-long: the other cases cover the same
+		long       bool // for make release-check: the other cases cover the same
 	}{
 		{"always", false, false, true},
 		{"always", true, false, false},

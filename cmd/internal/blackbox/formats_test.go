@@ -359,7 +359,7 @@ func testOfflineUpgrade(t *testing.T, commit string, has features, announces str
 // program's data directory, and leave it unchanged.
 func TestEarlierReleasesRefuseTheFormat(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{protocol7, protocol6, protocol5, protocol4, protocol3, beforeLists} {
+	for _, commit := range olderFormatReleases {
 		t.Run(commit[:8], func(t *testing.T) {
 			t.Parallel()
 			earlier, s := binaryOf(t, commit), newServer(t, "n1", freePorts(t, 1))

@@ -40,7 +40,12 @@ func runTests(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, "blackbox:", err)
 		return 1
 	}
-	return m.Run()
+	status := m.Run()
+	if status == 0 && testenv.IsLong() && anySkipped.Load() {
+		fmt.Fprintln(os.Stderr, "blackbox: some checks have reached no verdict, which fails the long level: -v shows them as not_judged")
+		return 1
+	}
+	return status
 }
 
 func build(dir string) error {

@@ -16,7 +16,7 @@ import (
 // and a live one, does a rolling restart, and shrinks to three. Only requests in flight to the
 // killed node may fail, and no acknowledged write is lost.
 //
-// Except in make test-long, and for the seldom used placements, each change happens once, and no live node
+// Except in make release-check, and for the seldom used placements, each change happens once, and no live node
 // is replaced.
 func TestClientsThroughChanges(t *testing.T) {
 	t.Parallel()

@@ -35,7 +35,7 @@ func TestSteadyUnderLoad(t *testing.T) {
 		name, durability string
 		nodes            int
 		keys             int64
-		long             bool // for make test-long
+		long             bool // for make release-check
 	}{
 		{"interval", "interval", 3, 90_000, true}, // its nodes have less to do than those that sync
 		{"always", "always", 3, 90_000, false},

@@ -41,12 +41,23 @@ const (
 	beforeLists = "b89b0c0ab42c0c5b576a86d8c29d1e8a36d1035c"
 )
 
+// olderFormatReleases cannot open the data directories of this program.
+var olderFormatReleases = []string{protocol7, protocol6, protocol5, protocol4, protocol3, beforeLists}
+
+// make release-check runs this test first, so that no compiler runs beside the tests that judge real time.
+func TestEarlierReleasesBuild(t *testing.T) {
+	testenv.Long(t)
+	for _, commit := range append([]string{previousCommit(t)}, olderFormatReleases...) {
+		binaryOf(t, commit)
+	}
+}
+
 // releaseBuilds has a func() (string, error) for each commit, so that tests share one build of it.
 var releaseBuilds sync.Map
 
 // binaryOf returns the path of the dynaring of an earlier commit. The test is skipped where there is
 // no history. CI has the time to compile only the previous release,
-// so a test that needs another is left to make test-long.
+// so a test that needs another is left to make release-check.
 func binaryOf(t *testing.T, commit string) string {
 	t.Helper()
 	testenv.Medium(t)

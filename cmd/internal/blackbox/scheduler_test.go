@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -135,11 +136,11 @@ func (m *scheduler) crowded() bool {
 }
 
 // tooSlow reports whether a latency is over its bound, and must fail the test. On a shared machine
-// real time says little, so only make test-long fails, and other runs report the bound as skipped. The
+// real time says little, so only make release-check fails, and other runs report the bound as skipped. The
 // simulation checks the same bounds in virtual time, for every change.
 func tooSlow(t *testing.T, took, bound time.Duration) bool {
 	if took > bound && !testenv.IsLong() {
-		skipCheck(t, "a bound on latency: it was exceeded, which fails only make test-long")
+		skipCheck(t, "a bound on latency: it was exceeded, which fails only make release-check")
 		return false
 	}
 	return took > bound
@@ -153,9 +154,13 @@ type skippedCheck struct {
 // skipped has each skippedCheck that has been reported.
 var skipped sync.Map
 
+// anySkipped fails a run at the long level.
+var anySkipped atomic.Bool
+
 // skipCheck reports a check without a verdict as a skipped subtest, once for each test and reason. The test goes on.
 func skipCheck(t *testing.T, reason string) {
 	if _, again := skipped.LoadOrStore(skippedCheck{t, reason}, true); !again {
+		anySkipped.Store(true)
 		t.Run("not judged", func(t *testing.T) { t.Skip(reason) })
 	}
 }

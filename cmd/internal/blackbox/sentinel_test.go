@@ -43,7 +43,7 @@ type nodeFault struct {
 	// clean says that the node leaves no in-doubt transaction. Otherwise writes may wait for
 	// recovery when it returns (docs/design/transactions.md), beyond the clients' time-outs.
 	clean bool
-	long  bool // for make test-long: clients see the same as with a node that is killed or frozen
+	long  bool // for make release-check: clients see the same as with a node that is killed or frozen
 }
 
 func nodeFaults() []nodeFault {
