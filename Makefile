@@ -34,7 +34,7 @@ export GOFLAGS := $(shell go env GOFLAGS) -pgo=off -trimpath -gcflags=all=-dwarf
 ROOMY := GOGC=400 GOMEMLIMIT=2GiB
 
 help: ## List the targets
-	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 BUILD := go build -pgo=auto -gcflags=all= -ldflags '-X main.version=$(VERSION)'
 
@@ -58,7 +58,6 @@ test = go run ./cmd/internal/testreport $(1) -vet=off -count=1 -timeout $(TIMEOU
 TIMEOUT := 1h
 test: TIMEOUT := 10m
 race: TIMEOUT := 20m
-test-long: TIMEOUT := 4h
 UNITS = $$(go list ./... | grep -v -e /sim$$ -e /blackbox$$)
 CMD_UNITS = $$(go list ./cmd/... | grep -v -e /sim$$ -e /blackbox$$ -e /layers$$)
 # A plain go test ./... must pass too. Compiling everything again without GOFLAGS would double CI's time, so these
@@ -67,7 +66,7 @@ PLAIN := -exec 'env -u GOFLAGS -u RAPID_STEPS -u RAPID_CHECKS'
 
 # A test names its own level: see docs/design/testing.md.
 test-rest test-console: export DYNARING_TEST_LEVEL ?= medium
-test-long test-release laws: export DYNARING_TEST_LEVEL := long
+test-release laws: export DYNARING_TEST_LEVEL := long
 test test-rest race: export RAPID_STEPS ?= 15
 
 # make test lists in LEFT what it leaves to test-medium, so that no test runs twice. $(call left,CONDITION) gives go test
@@ -94,15 +93,10 @@ test-rest: ## Only what test-medium adds to the last make test
 	  $(ROOMY) $(call test,$(call left,/\/sim / && !(NR % 2))) || status=1; \
 	  wait $$! && exit $$status
 
-# Bounds on memory and allocations are judged only without the race detector.
-test-long: lint-darwin ## Before a release: also more seeds and faults, bounds on real time, the benchmark's tests, mutants, and all under -race
-	$(ROOMY) $(call test,$(PLAIN) $(UNITS))
-	$(ROOMY) $(call test,$(SIM))
-	$(call test,$(BLACKBOX))
-	RAPID_CHECKS=30 $(call test,-race $(SIM) $(UNITS))
-	$(call test,-C $(BENCH) -race ./...)
-	$(call test,-race $(BLACKBOX))
-	env -u DYNARING_TEST_LEVEL $(MAKE) mutants MUTANTS=quick
+# ONLY is also a variable of make regress, which is one of the stages.
+release-check: ## Say whether this commit, once it has passed CI, can be released: needs root, takes up to two hours, and resumes (ONLY some stages)
+	go build -o bin/releasecheck ./cmd/internal/releasecheck
+	env -u MAKEFLAGS -u ONLY DYNARING_TEST_PROGRAMS=required bin/releasecheck -only '$(ONLY)'
 
 test-console: ## Only the console, in headless Chromium
 	$(call test,-C cmd/internal/browser ./...)
@@ -112,7 +106,7 @@ test-release: dist ## Run the real image, and install, upgrade and remove the re
 
 CORE := ./coordinator ./coordinator/txn ./coordinator/quorum ./replica ./ring/peer
 # Under the race detector, a store is over ten times slower. So of the two packages whose tests open many, only the tests
-# that start goroutines or merge requests run here, and all in test-long. The detector multiplies the heap, so ROOMY is not used.
+# that start goroutines or merge requests run here. The detector multiplies the heap, so ROOMY is not used.
 CONCURRENT = $$(awk -F'[ (]' '/^func / {name = $$2} \
   name ~ /^Test/ && (/\.Go\(|\tgo |^func TestMerged/ || FILENAME !~ /^..(coordinator|replica).[a-z0-9_]*\.go/) {printf "|%s", name; name = ""}' $(CORE:=/*_test.go))
 race: ## The core's short tests of concurrency, under the race detector
@@ -154,7 +148,7 @@ replay: ## Run one seed of the simulation as the same execution every time (SEED
 	@test -n "$(SEED)" || { echo "make replay SEED=n: which seed?"; exit 2; }
 	go run ./cmd/internal/replay -seed $(SEED) -order $(or $(ORDER),0) -orders $(or $(ORDERS),1) -times $(or $(TIMES),2) -log "$(LOG)"
 
-mutants: ## Break the code in known ways, one after the other, and see that a test fails each time (MUTANTS: a part of their names, or quick)
+mutants: ## Break the code in known ways, one after the other, and see that a test fails each time (MUTANTS: a part of their names, quick, or guarantees)
 	$(ROOMY) go test -vet=off -count=1 -timeout 2h -v -run '^TestMutants$$' ./cmd/internal/sim -sim.mutants $(or $(MUTANTS),all)
 
 fuzz: ## Random sessions for SESSIONTIME (5m), against three nodes and redis-server; PROGRAMS (100000) random Lua programs; then every fuzz target for FUZZTIME (10s)

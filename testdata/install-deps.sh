@@ -40,7 +40,8 @@ debian ruby-redis ruby -e 'require "redis"'
 debian ruby-sidekiq has sidekiq
 debian groff-base has groff
 debian systemd has systemd-analyze
-for program in chromium gcc git npm openssl rpm ruby strace zsh; do debian $program has $program; done
+debian systemd-container has systemd-nspawn
+for program in chromium gcc git mmdebstrap npm openssl rpm ruby strace zsh; do debian $program has $program; done
 
 sudo=
 [ "$(id -u)" = 0 ] || sudo=sudo

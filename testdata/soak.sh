@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs the simulation with one seed after the other until it is stopped: JOBS at
-# a time, from SEED on (default: the time). A seed that fails is then tried under
+# Runs every seeded simulation with one seed after the other until it is stopped: JOBS at
+# a time, from SEED on (default: the time). A seed that fails TestRandom is then tried under
 # cmd/internal/replay, in some orders of its goroutines, and is printed with the
 # command that repeats it: exactly, where one of those has failed. Logs are kept.
 # With EXACT=1 all seeds run there, ten times slower, and whatever fails repeats.
@@ -17,6 +17,7 @@ go test -c ${RACE:+-race} -o "$binary" ./cmd/internal/sim
 go build -o "$logs/replay" ./cmd/internal/replay
 "$logs/replay" -build "$logs/sim.wasm"
 replay=("$logs/replay" -binary "$logs/sim.wasm")
+seeded=$(go run ./cmd/internal/releasecheck -seeded)
 orders=4 # in which a seed is tried that has failed in the open
 [ -z "${EXACT:-}" ] || "${replay[@]}" -seed 1 >/dev/null || true # keeps the machine code for all that follow
 echo "seeds from $first, $jobs at a time; logs of those that fail: $logs"
@@ -26,7 +27,7 @@ simulate() {
   if [ -n "${EXACT:-}" ]; then
     exec "${replay[@]}" -seed "$1" -log "$logs/seed-$1.history"
   fi
-  exec "$binary" -test.run '^Test(Random|WayOut|Linearizability)$' -test.v -sim.seed="$1" -sim.log="$logs/seed-$1.history"
+  exec "$binary" -test.run "$seeded/^seed=" -test.v -sim.seed="$1" -sim.log="$logs/seed-$1.history"
 }
 
 # repeats SEED prints the command that repeats its failure. It runs in the
@@ -37,12 +38,16 @@ repeats() {
     tail -n 1 "$logs/seed-$seed.log"
     return
   fi
+  if ! grep -q '^--- FAIL: TestRandom ' "$logs/seed-$seed.log"; then
+    sed -n "s|^--- FAIL: \([^ ]*\) .*|go test ./cmd/internal/sim -count=20 -failfast -run '\1\$' -sim.seed=$seed|p" "$logs/seed-$seed.log"
+    return
+  fi
   "${replay[@]}" -seed "$seed" -orders "$orders" -log "$out.history" >"$out.log" 2>&1 &
   run=$!
   if wait "$run"; then
     rm -f "$out.log" "$out.history"
     echo "seed $seed passes in $orders orders of make replay. Until it fails again:" \
-      "go test ./cmd/internal/sim -count=20 -failfast -run 'Test(Random|WayOut|Linearizability)\$' -sim.seed=$seed"
+      "go test ./cmd/internal/sim -count=20 -failfast -run 'TestRandom\$' -sim.seed=$seed"
   else
     tail -n 1 "$out.log"
   fi

@@ -56,12 +56,12 @@ func Medium(t testing.TB) {
 	}
 }
 
-// Long leaves a test to make test-long. CI does not run it, so it should check little that other
+// Long leaves a test to make release-check. CI does not run it, so it should check little that other
 // tests do not.
 func Long(t testing.TB) {
 	t.Helper()
 	if !IsLong() {
-		t.Skip("left to make test-long")
+		t.Skip("left to make release-check")
 	}
 }
 

@@ -44,7 +44,7 @@ var lines = [][]string{
 	{"cmd/internal/cli/connect", "cmd/internal/cli/progress", "cmd/internal/cli/reference", "cmd/internal/launch"},
 	{
 		"cmd/internal/balance", "cmd/internal/cli", "cmd/internal/cli/fork", "cmd/internal/layers", "cmd/internal/netlab",
-		"cmd/internal/gray", "cmd/internal/linearize", "cmd/internal/replay", "cmd/internal/sim/memdisk", "cmd/internal/testreport",
+		"cmd/internal/gray", "cmd/internal/linearize", "cmd/internal/releasecheck", "cmd/internal/replay", "cmd/internal/sim/memdisk", "cmd/internal/testreport",
 	},
 	{"cmd/internal/cli/aof"},
 
