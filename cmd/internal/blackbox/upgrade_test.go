@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/launch"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // upgrade is a cluster that began on an earlier release, under a load.
@@ -362,9 +363,11 @@ func TestUpgrade(t *testing.T) {
 		u.replace(u.n(1))
 		u.replace(u.n(2))
 		u.n(1).wantUpgradeState(previousProtocol, `held by an older release at n3\.`)
-		u.rollBack(u.n(1), previous)
+		if newestFormat != previousFormat || testenv.IsLong() { // the last chance of a release that stores new bytes
+			u.rollBack(u.n(1), previous)
+			u.replace(u.n(1))
+		}
 		u.replace(u.n(3))
-		u.replace(u.n(1))
 		// While the load goes on, this is how an operator knows that a node is back.
 		begun := time.Now()
 		if got := dynaring(t, "cluster", "settled", "-a", u.n(1).addr(), "--busy", "--wait", "50s"); got.code != 0 {
@@ -395,8 +398,10 @@ func TestUpgrade(t *testing.T) {
 		u.replace(u.n(2), holdFlag)
 		u.replace(u.n(1), holdFlag)
 		u.n(1).wantUpgradeState(previousProtocol, `held by --compatible-with \S+ at n1, n2, n3\.`)
-		for _, s := range u.nodes {
-			u.rollBack(s, previous)
+		u.rollBack(u.n(3), previous) // on a directory that this release has created
+		if testenv.IsLong() {
+			u.rollBack(u.n(2), previous)
+			u.rollBack(u.n(1), previous)
 		}
 	})
 }
