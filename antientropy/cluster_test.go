@@ -188,6 +188,8 @@ func (m *testNode) serve(req *peer.Request) {
 	case m.Serve(req.Kind, req.Body, req.Sent, req):
 	case m.mux.Handles(req.Kind):
 		m.mux.Serve(req)
+	case req.Kind == peer.KindHistory && len(req.Body) > 0:
+		req.Reply(nil) // confirmed
 	case req.Kind == peer.KindHistory:
 		req.Reply(binary.LittleEndian.AppendUint64(nil, m.all.View().History.Digest()^m.historySalt.Load())) // they share one view
 	default:

@@ -97,7 +97,7 @@ func TestOwnersNeverRedirectInACircle(t *testing.T) {
 func drawHealth(t *rapid.T, v *gossip.View) state {
 	n := len(v.Ring.Members())
 	health := rapid.SampledFrom([]route.Health{route.Healthy, route.Unreachable, route.Healthy, route.Degraded, route.Suspected})
-	return state{v, rapid.SliceOfN(health, n, n).Draw(t, "health"), true}
+	return state{v, rapid.SliceOfN(health, n, n).Draw(t, "health")}
 }
 
 // shards is what a client learns of each address.

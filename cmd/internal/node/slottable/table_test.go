@@ -29,7 +29,7 @@ func TestSlotTableCoversAllSlots(t *testing.T) {
 		states[self] = max(states[self], route.Degraded)
 		v.Members[members[self].Name] = gossip.Meta{ClusterAddr: "10.0.0.1:1", PeerAddr: "10.0.0.1:2"}
 
-		table := state{v, states, true}.newTable(members[self].Name, nil)
+		table := state{v, states}.newTable(members[self].Name, nil)
 		next := 0
 		for _, r := range table.Ranges {
 			if int(r.Lo) != next || r.Hi < r.Lo {
@@ -71,7 +71,7 @@ func TestSlotTablesByKindOfPort(t *testing.T) {
 			if !hasPort(self.Name) {
 				continue
 			}
-			table := state{v, healthy, true}.newTable(self.Name, nil).For(overTLS)
+			table := state{v, healthy}.newTable(self.Name, nil).For(overTLS)
 			for _, r := range table.Ranges {
 				if n := &table.Nodes[r.Leader]; n.Addr() != addr(v.Members[n.Name]) {
 					t.Fatalf("%s is shown at %s, and has %+v", n.Name, n.Addr(), v.Members[n.Name])
