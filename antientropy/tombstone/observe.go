@@ -55,7 +55,7 @@ func (a *Auditor) Observe(name string, kind uint8, body []byte) {
 	}
 	if kind == peer.KindRows {
 		for slot, last, _, err := wire.DecodeRowsRequest(body); err == nil && slot <= last; slot++ {
-			if a.store.Slot(slot).Cells > 0 && isOutsider(slot) {
+			if isOutsider(slot) {
 				a.store.Escapes.Add([]uint16{slot})
 			}
 		}
@@ -112,9 +112,10 @@ func (a *Auditor) newRoster(v *gossip.View, earlier *ring.Ring) *roster {
 	if a.store.Escapes.Restore(a.saved, v.History.Digest()) {
 		return r
 	}
+	// A slot that is empty here counts too: a crash may have taken its cells, or they may have yet to arrive.
 	var unknown []uint16
 	for slot := range uint16(ring.Slots) {
-		if a.store.Slot(slot).Cells > 0 && !hasSameOwners(earlier, v.Ring, slot) {
+		if !hasSameOwners(earlier, v.Ring, slot) {
 			unknown = append(unknown, slot)
 		}
 	}

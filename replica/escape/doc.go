@@ -8,5 +8,5 @@
 // Package antientropy/tombstone watches the messages and runs the audits.
 //
 // A Tracker may take a key for escaped that is not. It must never err the other way: model_test.go
-// checks that. It lives in memory, and is saved only at a clean stop, so after a crash all slots with cells have escaped.
+// checks that. It lives in memory, and is saved only at a clean stop, so after a crash all slots have escaped.
 package escape

@@ -19,22 +19,26 @@ var (
 
 // model follows the copies of one version. The owners may be in one site or in several: an audit covers all.
 type model struct {
-	t     *testing.T
-	rand  *rand.Rand
-	now   time.Duration
-	nodes []*node
-	calm  bool // no restarts and changes of the ring, which charge all members and so hide other faults
+	t       *testing.T
+	rand    *rand.Rand
+	now     time.Duration
+	nodes   []*node
+	history int  // counts the changes of the ring
+	calm    bool // no restarts and changes of the ring, which charge all members and so hide other faults
 }
 
 type node struct {
-	actor   uint64
-	side    int // of a network partition; a node that is down has a side of its own
-	owns    bool
-	cell    bool // at a node that does not own the key, a hint or a stray
-	record  bool
-	arrives func() // stores what is in flight to it
-	tracker *Tracker
-	contact map[uint64]time.Duration
+	actor           uint64
+	side            int // of a network partition; a node that is down has a side of its own
+	owns            bool
+	cell            bool // at a node that does not own the key, a hint or a stray
+	record          bool
+	synced          struct{ cell, record bool } // what a crash leaves
+	history         int                         // of the ring that it goes by
+	members, owners []uint64                    // in that ring
+	arrives         func()                      // stores what is in flight to it
+	tracker         *Tracker
+	contact         map[uint64]time.Duration
 }
 
 func newModel(t *testing.T, seed uint64) *model {
@@ -43,7 +47,11 @@ func newModel(t *testing.T, seed uint64) *model {
 		w.nodes = append(w.nodes, &node{actor: i + 1, owns: i < 2})
 	}
 	for _, n := range w.nodes {
+		n.members, n.owners = w.ring()
 		w.restart(n)
+	}
+	for range Audits + 1 { // until the starts are forgotten
+		w.audit(func() {})
 	}
 	return w
 }
@@ -58,16 +66,19 @@ func (w *model) holder() (n *node) {
 	return n
 }
 
+func (n *node) sync() { n.synced.cell, n.synced.record = n.cell, n.record }
+
+// restart follows a crash, which loses the tracker and what was not synced.
 func (w *model) restart(n *node) {
-	n.tracker, n.contact, n.arrives = new(Tracker), map[uint64]time.Duration{}, nil
-	for _, m := range w.nodes {
-		n.contact[m.actor] = w.now
-	}
-	w.setMembers(n, true)
+	n.cell, n.record = n.synced.cell, n.synced.record
+	n.tracker, n.arrives = new(Tracker), nil
+	w.resetContacts(n)
+	n.setMembers(true)
 }
 
 // stopAndStart is a clean restart, during which the node audits nobody, and the others go on.
 func (w *model) stopAndStart(n *node) {
+	n.sync()
 	saved := n.tracker.Checkpoint(1)
 	side := n.side
 	n.side, n.arrives = -1, nil
@@ -81,32 +92,77 @@ func (w *model) stopAndStart(n *node) {
 	}
 }
 
-func (w *model) setMembers(n *node, moved bool) {
-	var actors []uint64
-	var unknown []uint16
-	for _, m := range w.nodes {
-		actors = append(actors, m.actor)
+func (w *model) ring() (members, owners []uint64) {
+	for _, n := range w.nodes {
+		members = append(members, n.actor)
+		if n.owns {
+			owners = append(owners, n.actor)
+		}
 	}
-	if moved && n.cell {
+	return members, owners
+}
+
+// learnRing gives one node the latest ring. It never sees those that it has missed.
+func (w *model) learnRing(n *node) {
+	if n.history == w.history {
+		return
+	}
+	earlier := n.owners
+	n.members, n.owners = w.ring()
+	n.history = w.history
+	w.resetContacts(n)
+	n.setMembers(!slices.Equal(earlier, n.owners))
+}
+
+func (w *model) resetContacts(n *node) {
+	n.contact = map[uint64]time.Duration{}
+	for _, actor := range n.members {
+		n.contact[actor] = w.now
+	}
+}
+
+func (n *node) setMembers(isUnknown bool) {
+	var unknown []uint16
+	if isUnknown { // even without a cell, which a crash may have taken
 		unknown = []uint16{key.Slot}
 	}
-	n.tracker.SetMembers(actors, unknown)
+	n.tracker.SetMembers(n.members, unknown)
 }
 
 // observe is what a node does with each message. It goes by the slot, because filters are slow to merge.
 func (w *model) observe(n, peer *node) {
-	if n.contact[peer.actor] = w.now; !peer.owns {
+	if n.contact[peer.actor] = w.now; !slices.Contains(n.owners, peer.actor) {
 		n.tracker.Add([]uint16{key.Slot})
 	}
 }
 
-// send passes a copy on. The sender drops its own only once the receiver has stored that, and only a
-// commit record gives way to a copy at a node that does not own the key.
-func (w *model) send(from, to *node) {
-	if from == to || from.side != to.side || !from.cell && !from.record {
+// write makes the version at n, which replicates it at once, and may crash along with another node.
+func (w *model) write(n *node, isTxn bool) {
+	n.record = isTxn && !n.owns
+	n.cell = !n.record
+	if w.calm {
 		return
 	}
-	if from.owns && w.rand.IntN(10) > 0 { // seldom, or the key would always have escaped anew
+	for range len(w.nodes) {
+		w.replicate(n, w.any())
+	}
+	w.any().side = -2
+	if w.rand.IntN(2) == 0 {
+		w.restart(n)
+	}
+}
+
+// send is replicate, but seldom from an owner, or the key would always have escaped anew.
+func (w *model) send(from, to *node) {
+	if !from.owns || w.rand.IntN(10) == 0 {
+		w.replicate(from, to)
+	}
+}
+
+// replicate passes a copy on. The sender drops its own only once the receiver has synced that, and only a
+// commit record gives way to a copy at a node that does not own the key.
+func (w *model) replicate(from, to *node) {
+	if from == to || from.side != to.side || !from.cell && !from.record {
 		return
 	}
 	w.observe(from, to)
@@ -120,20 +176,20 @@ func (w *model) send(from, to *node) {
 		return
 	}
 	if store(); !asRecord && w.rand.IntN(4) > 0 {
+		to.sync()
 		from.cell, from.record = from.cell && (from.owns || !to.owns), false
 	}
 }
 
-// move gives the key another owner, which gets what the old ones have. The one that it replaces may be down.
+// move gives the key another owner, which may get what the old ones have only later. The one that it replaces may be down.
 func (w *model) move(from, to *node) {
 	if !from.owns || to.owns {
 		return
 	}
-	to.cell = to.cell || w.isKnown()
+	to.cell = to.cell || w.isKnown() && w.rand.IntN(2) == 0
 	from.owns, to.owns = false, true
-	for _, n := range w.nodes {
-		w.setMembers(n, true)
-	}
+	w.history++
+	w.learnRing(to)
 }
 
 func (w *model) isKnown() bool {
@@ -148,7 +204,7 @@ func (w *model) audit(meanwhile func()) {
 		}
 		began, reports := w.now, map[uint64]Report{}
 		for _, at := range w.rand.Perm(len(w.nodes)) {
-			if meanwhile(); w.nodes[at].side == by.side {
+			if meanwhile(); w.nodes[at].side == by.side && w.nodes[at].history == by.history {
 				reports[w.nodes[at].actor] = w.report(w.nodes[at])
 			}
 		}
@@ -165,8 +221,12 @@ func (w *model) audit(meanwhile func()) {
 
 func (w *model) report(n *node) Report {
 	r := Report{Idle: map[uint64]time.Duration{}}
-	if n.record || n.cell && !n.owns {
+	owns := slices.Contains(n.owners, n.actor)
+	if n.record || n.cell && !owns {
 		r.Slots = []uint16{key.Slot}
+	}
+	if n.synced.record && !n.record || n.synced.cell && !n.cell { // no crash may undo a drop
+		n.sync()
 	}
 	for actor, last := range n.contact {
 		r.Idle[actor] = w.now - last
@@ -182,7 +242,14 @@ func (w *model) hasEscaped(k wire.Key) bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.owns && n.tracker.HasEscaped(k, nil) })
 }
 
+// passesBarrier reports whether the owners know the latest ring. Until then they collect nothing.
+func (w *model) passesBarrier() bool {
+	return !slices.ContainsFunc(w.nodes, func(n *node) bool { return n.owns && n.history < w.history })
+}
+
 func (w *model) step() {
+	w.any().sync()
+	w.learnRing(w.any())
 	switch n, dice := w.any(), w.rand.IntN(100); {
 	case dice < 15:
 		n.side = w.rand.IntN(3)
@@ -195,9 +262,7 @@ func (w *model) step() {
 		w.move(n, w.any())
 	case dice < 34 && !n.owns:
 		w.nodes = slices.DeleteFunc(w.nodes, func(m *node) bool { return m == n })
-		for _, m := range w.nodes {
-			w.setMembers(m, false)
-		}
+		w.history++
 	case dice < 37:
 		w.stopAndStart(n)
 	case dice < 75:
@@ -218,12 +283,11 @@ func TestEveryCopyIsTracked(t *testing.T) {
 	for seed := range uint64(1000) {
 		w := newModel(t, seed)
 		for step := range 70 {
-			if n := w.any(); step == 15 {
-				n.record = !n.owns && seed%2 == 0
-				n.cell = !n.record
+			if step == 15 {
+				w.write(w.any(), seed%2 == 0)
 			}
 			w.step()
-			if w.isKnown() && slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.owns && (n.cell || n.record) }) {
+			if w.isKnown() && w.passesBarrier() && slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.owns && (n.cell || n.record) }) {
 				if copies++; !w.hasEscaped(key) {
 					t.Fatalf("seed %d, step %d: no owner knows of a copy", seed, step)
 				}
@@ -234,6 +298,7 @@ func TestEveryCopyIsTracked(t *testing.T) {
 		}
 		for _, n := range w.nodes {
 			n.side, n.cell, n.record, n.arrives = 0, n.owns, false, nil
+			w.learnRing(n)
 		}
 		for range Audits + 1 {
 			w.audit(func() {})

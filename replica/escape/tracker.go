@@ -41,7 +41,7 @@ func (t *Tracker) Add(slots []uint16, keys ...pin.Key) {
 }
 
 // SetMembers sets the members, this node included. Any of them may hold any key of the unknown slots:
-// those with cells whose owners have changed, or that nobody has tracked so far.
+// those whose owners have changed, or that nobody has tracked so far.
 func (t *Tracker) SetMembers(actors []uint64, unknown []uint16) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

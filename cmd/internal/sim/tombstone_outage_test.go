@@ -7,8 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
+
+// forgetStarts is a pause in which the audits clear the slots that have escaped as a cluster formed.
+const forgetStarts = "60s"
 
 // Each of outageScripts leaves a copy of the key k at X, which like Y does not own it, and takes X down. Lines are
 // faults, pauses, or commands with their node. A, B and C are the owners.
@@ -48,10 +52,12 @@ func TestCollectionDuringAnOutage(t *testing.T) {
 						others = append(others, key)
 					}
 				}
-				if name != "crashes" { // which lose track of the slots that have cells
-					for _, key := range others {
-						run("Y: SET "+key+" old", "1s") // a cut before the last owner has answered would leave a hint at X
-					}
+				if name == "crashes" { // which lose track of all slots
+					others = nil
+				}
+				run(forgetStarts)
+				for _, key := range others {
+					run("Y: SET "+key+" old", "1s") // a cut before the last owner has answered would leave a hint at X
 				}
 				run(outageScripts[name]...)
 				run("65s", "A: SET k new", "A: DEL k", "A: DEL {k}2")
@@ -73,6 +79,35 @@ func TestCollectionDuringAnOutage(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A crash takes the only cell of a slot from the one owner that knows of its hint. The other owners have the key,
+// and its tombstone still has to wait for that hint (invariant: no resurrection).
+func TestCrashLosesACellAndItsEscape(t *testing.T) {
+	testenv.Medium(t)
+	o := Options{Seed: 1, Configure: func(_ string, cfg *config.Config) { cfg.Durability = "interval" }}
+	inClusterWith(t, o, []string{"n1", "n2", "n3", "n4"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
+		succeed(t, c.AwaitSettled())
+		owners := ownersOf(t, ask, "k")[:3]
+		rest := slices.DeleteFunc(c.Names(), func(n string) bool { return slices.Contains(owners, n) })
+		names := map[string]string{"A": owners[0], "B": owners[1], "C": owners[2], "X": rest[0]}
+		run := func(lines ...string) { runOutageScript(t, c, ask, names, lines) }
+		hasCell := func(role string) bool {
+			disk, err := readDisk(c.Node(names[role]).Disk)
+			succeed(t, err)
+			return len(disk.Cells) > 0
+		}
+		run(forgetStarts, "stop C", "1s", "A: SET k v", "10ms", "crash A", "X: SAVE", "crash X")
+		if hasCell("A") {
+			t.Fatal("the cell has outlasted the crash: the test shows nothing")
+		}
+		run("start A", "start C", "10s", "A: DGET k R 3", "A: DEL k", "90s", "start X", "60s")
+		for role := range names {
+			if hasCell(role) {
+				t.Errorf("in the end %s has a cell, and GET answers %s", role, FormatReply(ask(names[role], "GET", "k")))
+			}
+		}
+	})
 }
 
 func runOutageScript(t *testing.T, c *Cluster, ask func(string, ...string) (any, error), names map[string]string, lines []string) {
