@@ -75,15 +75,15 @@ func hasSameHistory(ctx context.Context, peers Peers, v *gossip.View, node strin
 	return err == nil && len(body) == 8 && binary.LittleEndian.Uint64(body) == v.History.Digest(), err
 }
 
-// broadcastHistory has every other live member merge a ring history. A connected member counts
+// broadcastHistory has those of some members that are live merge a ring history. A connected member counts
 // as live whatever gossip says, because it can still coordinate writes. all reports whether
 // every member has confirmed that it knows the history, and that its writes under older
 // histories have ended.
-func broadcastHistory(ctx context.Context, peers Peers, v *gossip.View, self string, history *ring.History) (all bool, err error) {
+func broadcastHistory(ctx context.Context, peers Peers, v *gossip.View, self string, to []ring.Member, history *ring.History) (all bool, err error) {
 	all = true
 	summary := history.Summary().Encode()
 	g, ctx := errgroup.WithContext(ctx)
-	for _, m := range v.Ring.Members() {
+	for _, m := range to {
 		name := m.Name
 		if name == self {
 			continue

@@ -37,7 +37,15 @@ type DecommissionOptions struct {
 	Clients func() int
 	// Snapshots are those that backups read from this node.
 	Snapshots Snapshots
+	Registers []Register
 	Stalls    *stall.Tracker // nil: none
+}
+
+// Register is a member's part in a value that a majority chooses. *register.Register implements it.
+type Register interface {
+	// NeedsHandover reports whether the members that leave might take the latest value with them.
+	NeedsHandover() bool
+	HandOver(ctx context.Context) error
 }
 
 // Snapshots is a member's part in backups. *snapshot.Service implements it.
@@ -199,6 +207,25 @@ func (d *Decommission) checkDrained(v *gossip.View) (drained bool, obstacle erro
 	return false, cmp.Or(down, fmt.Errorf("it still holds keys of other nodes (%d), hints (%d) or unfinished transactions (%d)", strays, hints, records))
 }
 
+// HandOverRegisters returns nil once no value of a register can be lost with this node, which leaves alone or with
+// its site (invariant: revocations last). A minority does not wait, so it can leave while another site is away.
+func (d *Decommission) HandOverRegisters(ctx context.Context) error {
+	if !slices.ContainsFunc(d.Registers, Register.NeedsHandover) {
+		return nil
+	}
+	// Whoever begins a later round has to know who leaves. A member that is down learns that as it connects.
+	v := d.members.View()
+	if _, err := broadcastHistory(ctx, d.peers, v, d.Self, v.Ring.Everyone(), v.History); err != nil {
+		return err
+	}
+	for _, r := range d.Registers {
+		if err := r.HandOver(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // announceRemoval sends the Remove event to all live members, and applies it here last: the
 // event stops this node, which could not tell the others afterwards.
 func (d *Decommission) announceRemoval(ctx context.Context, v *gossip.View, actor uint64) error {
@@ -211,6 +238,9 @@ func (d *Decommission) announceRemoval(ctx context.Context, v *gossip.View, acto
 			return cmp.Or(err, fmt.Errorf("%s knows another history of the ring", m.Name))
 		}
 	}
+	if err := d.HandOverRegisters(ctx); err != nil {
+		return err
+	}
 	if err := d.members.CommitToLeave(v.History); err != nil {
 		return err
 	}
@@ -219,7 +249,7 @@ func (d *Decommission) announceRemoval(ctx context.Context, v *gossip.View, acto
 	if err != nil {
 		return err
 	}
-	if _, err := broadcastHistory(ctx, d.peers, v, d.Self, h); err != nil {
+	if _, err := broadcastHistory(ctx, d.peers, v, d.Self, v.Ring.Members(), h); err != nil {
 		return err
 	}
 	if _, err = d.members.Merge(h.Encoded()); errors.Is(err, gossip.ErrNotRunning) {

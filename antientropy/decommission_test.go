@@ -153,7 +153,7 @@ func TestConnectedMemberGetsTheHistory(t *testing.T) {
 		o.node("n4").halt()
 		o.setAlive("n1", "n2")
 		peers := &historyRecorder{Peers: o.node("n1").peers}
-		if _, err := broadcastHistory(t.Context(), peers, o.View(), "n1", o.View().History); err != nil {
+		if _, err := broadcastHistory(t.Context(), peers, o.View(), "n1", o.View().Ring.Members(), o.View().History); err != nil {
 			t.Fatal(err)
 		}
 		if slices.Sort(peers.names); !slices.Equal(peers.names, []string{"n2", "n3"}) {

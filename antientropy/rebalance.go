@@ -162,7 +162,7 @@ func (rb *Rebalancer) transferSlots(ctx context.Context, assigned []ring.Assignm
 // members began under an older history have ended.
 func (rb *Rebalancer) awaitRingBarrier(ctx context.Context, job stall.Job) error {
 	v := rb.members.View()
-	all, err := broadcastHistory(ctx, rb.peers, v, rb.opts.Self, v.History)
+	all, err := broadcastHistory(ctx, rb.peers, v, rb.opts.Self, v.Ring.Members(), v.History)
 	if err = job.Record("barrier", err); err != nil {
 		return err
 	}

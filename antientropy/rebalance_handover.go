@@ -74,6 +74,6 @@ func (rb *Rebalancer) confirmHandover(ctx context.Context, slots []ring.Assignme
 	// The old owners refuse the slots as soon as they know this, and the requests of a node that does
 	// not know it wait. So it is not left to gossip, unless a member does not answer.
 	v := rb.members.View()
-	_, _ = broadcastHistory(ctx, rb.peers, v, rb.opts.Self, v.History)
+	_, _ = broadcastHistory(ctx, rb.peers, v, rb.opts.Self, v.Ring.Members(), v.History)
 	return nil
 }

@@ -227,10 +227,10 @@ func TestBarrierWaitsForMissedMember(t *testing.T) {
 	o := newCluster(t, 4)
 	v := &gossip.View{Ring: o.View().Ring, Alive: map[string]bool{"n1": true, "n3": true, "n4": true}}
 	peers := &returningPeers{name: "n2"} // checked first, before any call
-	if all, err := broadcastHistory(t.Context(), peers, v, "n1", nil); all || err != nil {
+	if all, err := broadcastHistory(t.Context(), peers, v, "n1", v.Ring.Members(), nil); all || err != nil {
 		t.Errorf("n2 was away when all were told: everybody %v, %v", all, err)
 	}
-	if all, err := broadcastHistory(t.Context(), peers, v, "n1", nil); !all || err != nil {
+	if all, err := broadcastHistory(t.Context(), peers, v, "n1", v.Ring.Members(), nil); !all || err != nil {
 		t.Errorf("n2 is back: everybody %v, %v", all, err)
 	}
 }

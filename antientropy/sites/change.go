@@ -167,7 +167,7 @@ func (s *Sites) planRemove(r, site *ring.Ring, c Change) (plan, error) {
 	case c.Force && why == "" && site.State() == ring.Active:
 		return refuse("site %s answers: remove it without --force, which loses nothing", c.Site)
 	case c.Force:
-		text := fmt.Sprintf("Site %s is removed at once and for good. Writes that have not left it are lost, and its last transactions may remain in part. Never remove this site from that side too.", c.Site)
+		text := fmt.Sprintf("Site %s is removed at once and for good. Writes that have not left it are lost, and its last transactions may remain in part. Changes to users and settings that have not left it are lost too, so a deleted user may return: check both afterwards. Never remove this site from that side too.", c.Site)
 		if homes != "" {
 			text += fmt.Sprintf(" Site %s becomes the home of databases %s.", r.Site(), homes)
 		}

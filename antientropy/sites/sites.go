@@ -28,15 +28,16 @@ type Options struct {
 	ClockMax     int  // the fewest pairs to which this node truncates a clock
 	Steady       bool // a catch-up does not yield to clients' writes
 
-	Mesh        *mesh.Mesh
-	Store       *storage.Store
-	Replica     *replica.Replica
-	Coordinator *coordinator.Coordinator
-	Rebalancer  *antientropy.Rebalancer
-	Strays      *antientropy.Strays
-	Pace        pace.Limiter
-	Stalls      *stall.Tracker
-	Logger      *slog.Logger
+	Mesh         *mesh.Mesh
+	Store        *storage.Store
+	Replica      *replica.Replica
+	Coordinator  *coordinator.Coordinator
+	Rebalancer   *antientropy.Rebalancer
+	Strays       *antientropy.Strays
+	Decommission *antientropy.Decommission
+	Pace         pace.Limiter
+	Stalls       *stall.Tracker
+	Logger       *slog.Logger
 }
 
 // Sites is this node's part in linking its site to the others.

@@ -44,6 +44,9 @@ func (s *Sites) advance(ctx context.Context, r *ring.Ring, t *ring.Transition) (
 		err = s.close(ctx)
 	case step == ring.Drained:
 		err = s.drain(ctx)
+		if err == nil && t.Kind == ring.RemoveSite {
+			err = s.opts.Decommission.HandOverRegisters(ctx)
+		}
 	case step == ring.Fetched:
 		err = s.catchUp(ctx, t, s.slotsLed(r, t.From))
 	case step == ring.Copied:

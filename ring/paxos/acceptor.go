@@ -115,3 +115,12 @@ func (a *Acceptor) Commit(r *Round) {
 func (a *Acceptor) NeedsRound(m Membership) bool {
 	return a.Proposal.Version > 0 || a.Uninformed || a.Amnesiac || !m.isCurrent(a.Chosen.Voters)
 }
+
+// NeedsHandover reports whether a value may be held only by members that leave, as this node does.
+// [Membership.IsQuorum] does not rule that out, because a round goes by the membership with which it began.
+// The node must then have a version of its own chosen before it is removed, and after the others know that
+// it leaves. That ends all older rounds, and brings their outcome to a member that stays.
+func (a *Acceptor) NeedsHandover(m Membership) bool {
+	isAtRisk := func(v Value) bool { return v.Version > 0 && !m.mostStay(v.Voters) }
+	return isAtRisk(a.Chosen) || isAtRisk(a.Proposal) || !m.mostStay(m.Members)
+}

@@ -10,7 +10,8 @@ import (
 )
 
 // The model is a cluster whose messages are lost, repeated and reordered, and whose nodes crash,
-// lose their state, join, leave and are removed. Each node sees the membership with a delay of its own.
+// lose their state, join, leave and are removed. Each node sees the membership with a delay of its own,
+// and a round keeps the membership with which it began. Only a vote is sure to outlast a crash.
 // A change appends its number to the data, so the data tell the order of all changes.
 
 type modelNode struct {
@@ -23,7 +24,12 @@ type modelNode struct {
 	proposer *Proposer // nil: idle
 	change   byte      // 0: a round that changes nothing
 	round    *Round
+
+	handsOver bool // the proposer's success lets the node go
 }
+
+// modelView is the membership at one time.
+type modelView struct{ members, leaving []uint64 }
 
 type message struct {
 	from, to uint64
@@ -37,9 +43,11 @@ type model struct {
 	t       *rapid.T
 	rand    *rand.Rand
 	nodes   map[uint64]*modelNode
-	views   [][]uint64
-	leaving []uint64
+	views   []modelView
+	mayGo   []uint64 // the leaving members that have nothing more to hand over
 	network []message
+	cutOff  []uint64 // one side of a partition, which delays all messages to and from the other
+	delayed []message
 
 	chosen  map[uint64]Value // by version
 	latest  Value
@@ -51,7 +59,7 @@ type model struct {
 func newModel(t *rapid.T) *model {
 	m := &model{
 		t: t, rand: rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)),
-		nodes: map[uint64]*modelNode{}, chosen: map[uint64]Value{}, views: [][]uint64{nil},
+		nodes: map[uint64]*modelNode{}, chosen: map[uint64]Value{}, views: []modelView{{}},
 	}
 	for range rapid.IntRange(1, 5).Draw(t, "nodes") {
 		m.changeMembers(0, true)
@@ -59,14 +67,15 @@ func newModel(t *rapid.T) *model {
 	return m
 }
 
-func (m *model) members() []uint64 { return m.views[len(m.views)-1] }
+func (m *model) members() []uint64 { return m.views[len(m.views)-1].members }
+func (m *model) leaving() []uint64 { return m.views[len(m.views)-1].leaving }
 
 func (m *model) pickNode() *modelNode { return m.nodes[m.members()[m.rand.IntN(len(m.members()))]] }
 
 func (m *model) membership(n *modelNode) Membership {
 	seen := m.views[:n.view+1]
-	return Membership{Members: m.views[n.view], Leaving: m.leaving, Joined: func(actor uint64) bool {
-		return slices.ContainsFunc(seen, func(view []uint64) bool { return slices.Contains(view, actor) })
+	return Membership{Members: m.views[n.view].members, Leaving: m.views[n.view].leaving, Joined: func(actor uint64) bool {
+		return slices.ContainsFunc(seen, func(view modelView) bool { return slices.Contains(view.members, actor) })
 	}}
 }
 
@@ -79,7 +88,48 @@ func (m *model) changeMembers(gone uint64, add bool) {
 		m.nodes[actor] = &modelNode{actor: actor, view: len(m.views), acceptor: Acceptor{Uninformed: actor > 1}}
 		m.store(m.nodes[actor])
 	}
-	m.views = append(m.views, view)
+	m.views = append(m.views, modelView{view, m.leaving()})
+}
+
+// partition ends the partition, or cuts some members off from n.
+func (m *model) partition(n *modelNode) {
+	if m.cutOff != nil {
+		m.network, m.delayed, m.cutOff = append(m.network, m.delayed...), nil, nil
+		return
+	}
+	for _, actor := range m.members() {
+		if actor != n.actor && m.rand.IntN(4) > 0 {
+			m.cutOff = append(m.cutOff, actor)
+		}
+	}
+}
+
+// beginLeave has n leave, or else a whole side of the partition, as a site does. Some member must stay.
+func (m *model) beginLeave(n *modelNode) {
+	leaving := slices.Concat(m.leaving(), m.cutOff)
+	if m.cutOff == nil {
+		leaving = append(leaving, n.actor)
+	}
+	if slices.ContainsFunc(m.members(), func(actor uint64) bool { return !slices.Contains(leaving, actor) }) {
+		m.views = append(m.views, modelView{m.members(), leaving})
+	}
+}
+
+// handOver takes the next step of a leaving member. It has compared its membership with that of the others.
+func (m *model) handOver(n *modelNode) {
+	n.view = len(m.views) - 1
+	if !n.acceptor.NeedsHandover(m.membership(n)) {
+		m.mayGo = append(m.mayGo, n.actor)
+		return
+	}
+	for _, actor := range m.members() {
+		if other := m.nodes[actor]; !slices.Contains(m.views[other.view].leaving, n.actor) {
+			other.view = n.view
+			return
+		}
+	}
+	n.handsOver = n.handsOver || n.proposer == nil
+	m.beginRound(n, false)
 }
 
 // mayLose reports whether the register must survive the loss of a node's state. It must if
@@ -88,16 +138,16 @@ func (m *model) changeMembers(gone uint64, add bool) {
 func (m *model) mayLose(lost *modelNode) bool {
 	knows, holds := false, map[Stamp]bool{}
 	for _, n := range m.nodes {
-		if n != lost && !slices.Contains(m.leaving, n.actor) {
-			knows = knows || n.acceptor.Chosen.Stamp() == m.latest.Stamp()
-			holds[n.acceptor.Proposal.Stamp()] = true
+		if n != lost && !slices.Contains(m.leaving(), n.actor) {
+			knows = knows || n.stored.Chosen.Stamp() == m.latest.Stamp()
+			holds[n.stored.Proposal.Stamp()] = true
 		}
 	}
 	p := lost.acceptor.Proposal
 	return knows && (p.Version <= m.latest.Version || holds[p.Stamp()])
 }
 
-// store writes a node's acceptor, and checks what it takes for chosen.
+// store writes a node's acceptor to its disk.
 func (m *model) store(n *modelNode) {
 	for i, row := range n.acceptor.ChangedRows(&n.stored) {
 		if row != nil {
@@ -105,6 +155,10 @@ func (m *model) store(n *modelNode) {
 		}
 	}
 	n.stored = n.acceptor
+}
+
+// checkChosen checks what a node takes for chosen.
+func (m *model) checkChosen(n *modelNode) {
 	v := n.acceptor.Chosen
 	if known, ok := m.chosen[v.Version]; ok && known.Stamp() != v.Stamp() {
 		m.t.Fatalf("version %d is chosen twice: %v and %v", v.Version, known.Data, v.Data)
@@ -127,7 +181,7 @@ func (m *model) restart(n *modelNode) {
 }
 
 func (m *model) broadcast(n *modelNode, r *Round, q Request) {
-	for _, to := range m.views[n.view] {
+	for _, to := range m.views[n.view].members {
 		m.network = append(m.network, message{from: n.actor, to: to, round: r, kind: q.Kind, body: q.Encode()})
 	}
 }
@@ -143,6 +197,9 @@ func (m *model) beginRound(n *modelNode, withChange bool) {
 	switch n.proposer.Outcome(n.acceptor.Chosen) {
 	case Applied:
 		m.acked, n.proposer = append(m.acked, n.change), nil
+		if n.handsOver {
+			m.mayGo = append(m.mayGo, n.actor)
+		}
 	case Unknown:
 		n.proposer = nil
 	default:
@@ -165,13 +222,21 @@ func (m *model) deliver(msg message) {
 	if n == nil || m.nodes[msg.from] == nil { // the connections of a node that is gone have ended
 		return
 	}
-	defer m.store(n)
+	defer m.checkChosen(n)
+	if m.rand.IntN(2) == 0 {
+		defer m.store(n)
+	}
+	n.view = max(n.view, int(msg.from)) // a node connects only to members that it knows, and an actor is the view of its join
 	if !msg.isReply {
 		q, err := DecodeRequest(msg.body)
 		if err != nil {
 			m.t.Fatal(err)
 		}
-		msg.from, msg.to, msg.isReply, msg.body = msg.to, msg.from, true, n.acceptor.Answer(n.actor, q).Encode()
+		reply := n.acceptor.Answer(n.actor, q)
+		if reply.Granted {
+			m.store(n)
+		}
+		msg.from, msg.to, msg.isReply, msg.body = msg.to, msg.from, true, reply.Encode()
 		m.network = append(m.network, msg)
 		return
 	}
@@ -209,6 +274,10 @@ func (m *model) step() {
 	case dice < 340 && len(m.network) > 0:
 		i := m.rand.IntN(len(m.network))
 		msg := m.network[i]
+		if slices.Contains(m.cutOff, msg.from) != slices.Contains(m.cutOff, msg.to) {
+			m.delayed, m.network = append(m.delayed, msg), slices.Delete(m.network, i, i+1)
+			return
+		}
 		if dice >= 15 { // else it comes again
 			m.network = slices.Delete(m.network, i, i+1)
 		}
@@ -217,14 +286,22 @@ func (m *model) step() {
 		}
 	case dice < 360:
 		m.beginRound(n, dice%4 > 0)
+	case dice < 362:
+		m.partition(n)
 	case dice < 365:
 		m.broadcast(n, nil, n.acceptor.NewRequest(Learn))
-	case dice < 367 && m.mayLose(n):
-		m.leaving = append(m.leaving, n.actor)
-		m.informAll()
-	case dice == 367:
-		for _, actor := range m.leaving { // whatever they hold by now
+	case dice == 365:
+		m.beginLeave(n)
+	case dice < 369:
+		for _, actor := range m.mayGo { // whatever they hold by now
 			m.changeMembers(actor, false)
+		}
+		m.mayGo = nil
+	case dice < 376:
+		for _, actor := range m.members() {
+			if slices.Contains(m.leaving(), actor) && !slices.Contains(m.mayGo, actor) && m.rand.IntN(3) > 0 {
+				m.handOver(m.nodes[actor])
+			}
 		}
 	case dice < 385:
 		n.view = min(n.view+1, len(m.views)-1)
@@ -237,16 +314,8 @@ func (m *model) step() {
 	case dice < 399 && m.mayLose(n):
 		m.changeMembers(n.actor, dice%2 == 0)
 	case dice == 399 && m.mayLose(n):
-		m.informAll() // else "all members" might be just the one that has forgotten
 		n.rows[headRow] = []byte("damaged")
 		m.restart(n)
-	}
-}
-
-// informAll gives all nodes the latest membership, and ends the rounds that go by an older one.
-func (m *model) informAll() {
-	for _, n := range m.nodes {
-		n.view, n.round = len(m.views)-1, nil
 	}
 }
 

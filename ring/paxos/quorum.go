@@ -32,6 +32,15 @@ func (m Membership) IsQuorum(voters []uint64, answered map[uint64]bool) bool {
 	return !m.isBehind(voters)
 }
 
+// mostStay reports whether a majority of some actors are members that do not leave.
+func (m Membership) mostStay(actors []uint64) bool {
+	stays := map[uint64]bool{}
+	for _, actor := range m.Members {
+		stays[actor] = !slices.Contains(m.Leaving, actor)
+	}
+	return isMajority(actors, stays)
+}
+
 func isMajority(of []uint64, votes map[uint64]bool) bool {
 	n := 0
 	for _, actor := range of {

@@ -52,13 +52,18 @@ func (c *tappedConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// frameSize returns the size of the frame, or of the handshake's message, whose prefix b begins with.
+func frameSize(b []byte) (size int, isHandshake bool) {
+	if string(b[:len(handshakeMagic)]) == handshakeMagic {
+		return framePrefix + int(binary.LittleEndian.Uint16(b[framePrefix-2:])), true
+	}
+	return framePrefix + int(binary.LittleEndian.Uint32(b)), false
+}
+
 // countFrames counts the whole frames that b begins with, and returns the rest.
 func (c *tappedConn) countFrames(b []byte) []byte {
 	for len(b) >= framePrefix {
-		size, isHandshake := framePrefix+int(binary.LittleEndian.Uint32(b)), string(b[:len(handshakeMagic)]) == handshakeMagic
-		if isHandshake {
-			size = framePrefix + int(binary.LittleEndian.Uint16(b[framePrefix-2:]))
-		}
+		size, isHandshake := frameSize(b)
 		if size > len(b) {
 			break
 		}

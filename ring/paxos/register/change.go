@@ -80,6 +80,23 @@ func (r *Register) Change(ctx context.Context, change func(data []byte) ([]byte,
 	return err
 }
 
+// NeedsHandover reports whether this node, which leaves, must call HandOver: see [paxos.Acceptor.NeedsHandover].
+func (r *Register) NeedsHandover() bool {
+	a := r.snapshot()
+	return a.NeedsHandover(viewMembership(r.opt.Mesh.View()))
+}
+
+// HandOver returns nil once a member that stays has the outcome of all rounds that began before the call.
+func (r *Register) HandOver(ctx context.Context) error {
+	err := r.Change(ctx, keepData)
+	if err == nil || errors.Is(err, errDataLost) { // then there is nothing to hand over
+		return nil
+	}
+	return fmt.Errorf("cannot hand over the users and settings: %w", err)
+}
+
+func keepData(data []byte) ([]byte, error) { return data, nil }
+
 func (r *Register) lockProposer(ctx context.Context) bool {
 	select {
 	case r.proposing <- struct{}{}:
@@ -241,7 +258,7 @@ func (r *Register) runRoundAfterDelay(ctx context.Context, p *paxos.Proposer) er
 	if a.Chosen.Stamp() != before.Chosen.Stamp() || a.Promised != before.Promised || !r.needsRound() {
 		return nil
 	}
-	err := r.runRound(ctx, p, &a, func(data []byte) ([]byte, error) { return data, nil })
+	err := r.runRound(ctx, p, &a, keepData)
 	if err == nil {
 		r.announce(ctx)
 	}

@@ -34,7 +34,7 @@ func (a commands) siteCommand() *ffcli.Command {
 			name: "remove", args: "NAME", options: " [--force]", outcome: siteRemoved,
 			help: "Remove a site once another has all its writes; its nodes then stop serving.",
 			flags: func(fs *flag.FlagSet) {
-				fs.Bool("force", false, "the site is gone for good: give up the writes that have not left it")
+				fs.Bool("force", false, "the site is gone for good: give up the writes, and the changes to users and settings, that have not left it")
 			},
 		}),
 		a.siteChangeCommand(siteChange{name: "suspend", args: "NAME", help: "Stop replication with a site, until it is resumed. No write is lost."}),
