@@ -47,6 +47,32 @@ func (g *rig) collect(t rapid.TB, k wire.Key, digest uint64) bool {
 
 func del(k wire.Key) Update { return Update{Key: k, Operation: &always{Kind: Delete}} }
 
+// No crash undoes a tombstone that the replica has confirmed to a peer (invariant: no resurrection).
+func TestConfirmedTombstoneIsSynced(t *testing.T) {
+	eachMode(t, func(t *testing.T, mode storage.Durability) {
+		synctest.Test(t, func(t *testing.T) {
+			fs := vfs.NewCrashableMem()
+			g := startRig(t, storage.Options{FS: fs, Durability: mode}, Options{})
+			defer g.close()
+			deleted, _, _, err := (*version.Cell)(nil).Put(newForeign(7, 0).mint(), version.Write{Tombstone: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * ClockMargin)
+			synctest.Wait() // for the periodic sync
+			if err := g.apply(wire.KeyedCell{Key: keyOf(1), Cell: deleted}); err != nil {
+				t.Fatal(err)
+			}
+			confirmed := g.inspect(t, keyOf(1))
+			after := startRig(t, storage.Options{FS: fs.CrashClone(vfs.CrashCloneCfg{})}, Options{})
+			defer after.close()
+			if left := after.get(keyOf(1)); !confirmed.Dead || left.Digest() != confirmed.Digest {
+				t.Errorf("confirmed %+v, and a crash leaves %v", confirmed, left)
+			}
+		})
+	})
+}
+
 // TestCollect: a cell is dropped only if it is the one that was agreed on, and has been dead
 // for ClockMargin. A cell that was never there counts as gone.
 func TestCollect(t *testing.T) {

@@ -18,7 +18,7 @@ func (w *model) step() string {
 	what := rapid.SampledFrom([]string{
 		"repair", "hand off", "send", "deliver", "repeat", "lose", "wait", "restart", "inspect", "nothing", "nothing",
 		"hand off twice", "hand off twice", "hand off twice", "send all", "deliver all", "deliver hints", "deliver hints", "deliver hints",
-		"crash and restart", "put", "crash",
+		"crash and restart", "put", "crash", "sync",
 	}).Draw(w.t, "what")
 	switch what {
 	case "put":
@@ -46,6 +46,8 @@ func (w *model) step() string {
 		w.now += time.Duration(rapid.IntRange(1, 3000).Draw(w.t, "ms")) * time.Millisecond
 	case "hand off twice":
 		w.handOffTwice(w.any("keeper"))
+	case "sync":
+		w.any("member").sync()
 	case "crash":
 		w.crash(w.any("victim"))
 	case "crash and restart":
@@ -203,6 +205,7 @@ func TestCollectionWaitsForLateHints(t *testing.T) {
 		w.now += 4900 * time.Millisecond
 		w.handOffTwice(fallback)
 		if restarts {
+			fallback.sync()
 			w.crash(fallback)
 			w.restart(fallback)
 		}
@@ -212,6 +215,31 @@ func TestCollectionWaitsForLateHints(t *testing.T) {
 		w.stepAll("deliver all") // the hint's first message, which is young enough to be accepted
 		w.now += SafetyDelay - 4*time.Second
 		confirm(3)
+	}
+}
+
+// An owner crashes just after its first confirmation, and is repaired just before the second. If the crash
+// had uncovered the old version, the owner could have sent that meanwhile.
+func TestCrashBetweenConfirmations(t *testing.T) {
+	w := newWorld(t)
+	first, crashes := w.nodes[0], w.nodes[1]
+	for _, tombstone := range []bool{false, true} {
+		crashes.sync()
+		w.write(first, tombstone, func(*modelNode) bool { return false })
+		w.stepAll("send all")
+		w.stepAll("deliver all")
+	}
+	w.stepAll("confirm")
+	w.crash(crashes)
+	w.restart(crashes)
+	w.now += SafetyDelay
+	w.repair(crashes, crashes, first)
+	crashes.own = first.own
+	w.stepAll("confirm")
+	w.stepAll("deliver collects")
+	w.check("the collection")
+	if w.gone == 0 {
+		t.Error("nothing is collected")
 	}
 }
 

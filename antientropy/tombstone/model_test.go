@@ -50,7 +50,13 @@ type modelNode struct {
 	own     *version.Cell
 	hints   map[string]*version.Cell
 	minted  uint64
+
+	// What a crash leaves.
+	syncedOwn   *version.Cell
+	syncedHints map[string]*version.Cell
 }
+
+func (n *modelNode) sync() { n.syncedOwn, n.syncedHints = n.own, maps.Clone(n.hints) }
 
 // op is data in a node's memory that it may send.
 type op struct {
@@ -114,6 +120,7 @@ func (w *model) write(n *modelNode, tombstone bool, hinted func(owner *modelNode
 		w.fail("a write: %v", err)
 	}
 	n.own, n.minted = next, dot.Counter
+	n.sync() // as with durability "one": to lose the only copy of a delete is not the fault of collection
 	w.overwritten = w.overwritten.Union(delta.Versions[0].Past)
 	for _, o := range w.owners() {
 		if o == n {
@@ -226,6 +233,7 @@ func (w *model) store(o *op) {
 	if d == nil || !d.at.up || d.at.started > o.born {
 		return
 	}
+	n.sync() // the sender asks for that before it drops anything
 	if delete(d.waiting, n); len(d.waiting) > 0 {
 		return
 	}
@@ -238,9 +246,11 @@ func (w *model) store(o *op) {
 	}
 }
 
-// crash ends a node, which loses its memory.
+// crash ends a node, which loses its memory and what it has not synced.
 func (w *model) crash(n *modelNode) {
-	n.up = false
+	n.up, n.own = false, n.syncedOwn
+	clear(n.hints)
+	maps.Copy(n.hints, n.syncedHints)
 	w.ops = slices.DeleteFunc(w.ops, func(o *op) bool { return o.from == n })
 	if n == w.nodes[0] {
 		w.state, w.asked = newWaitlist(), nil
@@ -261,6 +271,9 @@ func (w *model) inspect(n *modelNode) {
 	a := wire.Inspected{
 		Digest: n.own.Digest(), Dead: dead(n.own, w.now), Hinted: len(n.hints) > 0,
 		Recent: w.now-n.touched < SafetyDelay || w.now-n.started < SafetyDelay,
+	}
+	if n.own != nil && a.Dead && n != w.nodes[0] { // a crash of the first owner ends the confirmation
+		n.sync()
 	}
 	w.asked[n.name] = []wire.Inspected{a}
 	if len(w.asked) < len(w.nodes) {
@@ -292,6 +305,9 @@ func (w *model) collect() {
 		return
 	}
 	if cells, _ := w.state.due(w.moment()); cells != nil {
+		for _, voter := range w.nodes { // the barrier
+			voter.sync()
+		}
 		w.cells, w.again, w.asked = cells, true, map[string][]wire.Inspected{}
 		return
 	}

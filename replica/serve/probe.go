@@ -32,6 +32,19 @@ func (s *Server) serveProbe(body []byte, reply Reply) {
 	}
 }
 
+// SendSynced answers with body once the disk has synced everything that is visible now. It does not block.
+func (r Reply) SendSynced(body []byte) {
+	r.s.serveProbe(wire.ProbeSynced, Reply{r.s, withBody{r.to, body}})
+}
+
+// withBody is a Responder that replies with a body of its own.
+type withBody struct {
+	Responder
+	body []byte
+}
+
+func (w withBody) Reply([]byte) { w.Responder.Reply(w.body) }
+
 // answerProbes answers the waiting probes with the result of sync, until none is left.
 func (s *Server) answerProbes(sync func() error) {
 	for waiting := s.probes.drain(); len(waiting) > 0; waiting = s.probes.drain() {
