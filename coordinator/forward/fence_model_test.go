@@ -6,6 +6,7 @@ import (
 
 // This file is an exhaustive model of one SET that is sent twice. The first leader may run its copy at any time, even
 // after a later SET of the same client. Each clock may jump ahead at any time, and follows every message that it receives.
+// The second leader may crash, which sets its clock back. A crash of the first leader would only end its copy.
 
 const modelTimes = 8
 
@@ -32,6 +33,7 @@ func (s fenceState) successors(rules fenceRules) (next []fenceState) {
 	step(s.origin < modelTimes, func(n *fenceState) { n.origin++ })
 	step(s.first < modelTimes, func(n *fenceState) { n.first++ })
 	step(s.second < modelTimes, func(n *fenceState) { n.second++ })
+	step(s.second > 0, func(n *fenceState) { n.second = 0 })
 	step(s.fence == 0, func(n *fenceState) { n.fence = n.origin + 4 })
 	step(s.fence > 0 && s.checkedAt == 0 && (s.first+1 < s.fence || !rules.leaderChecks), func(n *fenceState) { n.checkedAt = n.first + 1 })
 	onLane := s.checkedAt > 0 && s.oldStamp == 0 // the lane merges nothing meanwhile
@@ -43,7 +45,7 @@ func (s fenceState) successors(rules fenceRules) (next []fenceState) {
 	step(s.fence > 0 && !s.repeated && (s.origin >= s.fence || !rules.originWaits), func(n *fenceState) {
 		n.second, n.repeated = max(n.second, n.origin)+1, true
 	})
-	step(s.repeated && s.laterStamp == 0, func(n *fenceState) { n.laterStamp = n.second + 1 })
+	step(s.repeated && s.laterStamp == 0, func(n *fenceState) { n.laterStamp = max(n.second, n.origin) + 1 })
 	step(s.laterStamp > 0 && !onLane, func(n *fenceState) { n.first, n.firstHasLater = max(n.first, n.laterStamp), true })
 	return next
 }

@@ -82,7 +82,8 @@ func newModel(t rapid.TB) *model {
 func (m *model) clock() hlc.Timestamp { m.now++; return m.now }
 
 func (m *model) start(i int) {
-	m.nodes[i] = &modelNode{number: i, clientSide: ClientSide{Clock: m.clock}}
+	offset := 1<<60 - m.clock()<<32 // a restart sets the node's clock back
+	m.nodes[i] = &modelNode{number: i, clientSide: ClientSide{Clock: func() hlc.Timestamp { return offset + m.clock() }}}
 	m.nodes[i].clientSide.Route = func(slot uint16) string { return nodeName(m.leads[i][slot]) }
 }
 

@@ -127,6 +127,18 @@ func (m *model) report(r *modelReplica) {
 	m.announce()
 }
 
+// restart follows a crash of r, which loses its memory and any of its writes. The subscriber learns of
+// that from r's new epoch, before any further report.
+func (m *model) restart(r *modelReplica) {
+	for _, lost := range r.reports {
+		m.acked |= lost.made // its client waits no longer
+	}
+	*r = modelReplica{name: r.name, has: r.has & writes(rapid.Uint64().Draw(m.t, "synced"))}
+	m.caches = [2]modelCache{}
+	m.dedupe.reset()
+	m.announce()
+}
+
 func (m *model) wait(d time.Duration) {
 	m.now = m.now.Add(d)
 	m.dedupe.advance(m.now)
@@ -263,11 +275,13 @@ func TestModelNoStaleValue(t *testing.T) {
 		actions := m.actions()
 		actions["read again"] = actions["read"]
 		actions["fault"] = func(t *rapid.T) {
-			switch r := m.anyReplica(); rapid.IntRange(0, 3).Draw(t, "fault") {
+			switch r := m.anyReplica(); rapid.IntRange(0, 4).Draw(t, "fault") {
 			case 0:
 				r.copies = nil
 			case 1:
 				r.down = !r.down
+			case 4:
+				m.restart(r)
 			default:
 				m.wait(rapid.SampledFrom([]time.Duration{maxDelay / 2, maxDelay, stateMemory, readMemory}).Draw(t, "time"))
 			}

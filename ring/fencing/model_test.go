@@ -22,6 +22,7 @@ type modelDir struct {
 	high   int // the counter that was minted last under inc
 	clean  bool
 	book   Registry
+	ring   []uint64    // the actor of each member, as far as it has heard
 	used   bool        // by a process
 	addr   int         // of the last process
 	holds  map[dot]int // the writes that it holds; each write has a unique number
@@ -31,7 +32,15 @@ func (d *modelDir) copy() *modelDir {
 	c := *d
 	c.past, c.book, c.used, c.holds = slices.Clone(d.past), maps.Clone(d.book), false, maps.Clone(d.holds)
 	c.clean = d.clean && !d.used
+	c.ring = slices.Clone(d.ring)
 	return &c
+}
+
+// learnRing merges another directory's history of the ring. A member's later actor has the higher number.
+func (d *modelDir) learnRing(from *modelDir) {
+	for member, actor := range from.ring {
+		d.ring[member] = max(d.ring[member], actor)
+	}
 }
 
 // modelProcess is a running node.
@@ -55,7 +64,7 @@ type dot struct {
 
 type model struct {
 	t       rapid.TB
-	members []uint64 // the actor of each member, by the ring
+	members []uint64 // the actor of each member, by the latest ring
 	dirs    []*modelDir
 	running []*modelProcess
 	cut     map[[2]int]bool // between addresses
@@ -115,6 +124,7 @@ func (m *model) begin(d *modelDir, addr int) {
 	start := Start(m.next())
 	older := 0
 	for _, q := range m.seen(d.member, addr) {
+		d.learnRing(q.dir)
 		switch v, _ := m.claim(d, q, Claim{Start: start, After: d.past.Current(), Addr: fmt.Sprint(addr), DryRun: true}); v {
 		case Duplicate:
 			if m.honest {
@@ -126,15 +136,15 @@ func (m *model) begin(d *modelDir, addr int) {
 		}
 	}
 	renew := MustRejoinEmpty(older, len(m.members)-1)
-	if renew || d.actor != m.members[d.member] {
+	if renew || d.actor != d.ring[d.member] {
 		if m.honest {
 			m.t.Fatal("the newest directory is taken for an old copy")
 		}
 		if slices.ContainsFunc(m.running, func(p *modelProcess) bool { return p.dir.member == d.member }) {
 			return // its name is in use: it waits
 		}
-		*d = modelDir{member: d.member, actor: uint64(m.next()), book: d.book, holds: map[dot]int{}}
-		m.members[d.member] = d.actor
+		*d = modelDir{member: d.member, actor: uint64(m.next()), book: d.book, ring: d.ring, holds: map[dot]int{}}
+		m.members[d.member], d.ring[d.member] = d.actor, d.actor
 	}
 	if !d.clean {
 		d.inc, d.high = d.inc+1, 0
@@ -156,8 +166,10 @@ func (m *model) contact(p, q *modelProcess) {
 	if p.dir.member == q.dir.member || !m.connected(p.addr, q.addr) {
 		return
 	}
+	p.dir.learnRing(q.dir)
+	q.dir.learnRing(p.dir)
 	for _, x := range []*modelProcess{p, q} {
-		if x.dir.actor != m.members[x.dir.member] { // the history says so
+		if x.dir.actor != x.dir.ring[x.dir.member] { // the history says so
 			m.end(x, true)
 			return
 		}
@@ -241,7 +253,7 @@ func (m *model) acceptedBy(p *modelProcess) int {
 // continued from the same state of the directory, so the incarnation has to be new.
 func (m *model) mint(p *modelProcess) {
 	confirmed := !p.moved
-	for member, actor := range m.members {
+	for member, actor := range p.dir.ring {
 		confirmed = confirmed && (member == p.dir.member || p.confirms[actor])
 	}
 	if !p.settled && !confirmed {
@@ -313,6 +325,9 @@ func newModel(t rapid.TB, members int, honest bool) *model {
 		d := &modelDir{member: i, actor: uint64(m.next()), clean: true, book: Registry{}, holds: map[dot]int{}}
 		m.dirs, m.members = append(m.dirs, d), append(m.members, d.actor)
 	}
+	for _, d := range m.dirs {
+		d.ring = slices.Clone(m.members)
+	}
 	return m
 }
 
@@ -324,9 +339,10 @@ func TestOneProcessPerMember(t *testing.T) {
 		for range draw(t, "steps", 120) {
 			m.step(t)
 		}
-		had := map[int]bool{}
+		mustStay := map[int]bool{}
 		for _, p := range m.running {
-			had[p.dir.member] = true
+			// A superseded process has to stop once it hears of its successor.
+			mustStay[p.dir.member] = mustStay[p.dir.member] || p.dir.actor == m.members[p.dir.member]
 		}
 		clear(m.cut)
 		for range 8 {
@@ -336,8 +352,8 @@ func TestOneProcessPerMember(t *testing.T) {
 		for _, p := range m.running {
 			left[p.dir.member]++
 		}
-		for member := range had {
-			if n := left[member]; n > 1 && len(left) > 1 || n == 0 {
+		for member, stays := range mustStay {
+			if n := left[member]; n > 1 && len(left) > 1 || n == 0 && stays {
 				t.Fatalf("%d processes are left of member %d", n, member)
 			}
 		}

@@ -172,7 +172,7 @@ func (c *cluster) run(p *process) {
 	})
 }
 
-// play runs one random schedule on three nodes. With an even seed they crash, one at a time. With
+// play runs one random schedule on three nodes. With an even seed they crash, up to two at a time. With
 // an odd seed node 0 has founded the cluster, and each node hears of the others' joins at some time.
 func play(seed uint64, without string) *cluster {
 	c := &cluster{Rand: rand.New(rand.NewPCG(seed, 1)), without: without, processes: make([]*process, 3), inFlight: map[*process]int{}}
@@ -196,7 +196,7 @@ func play(seed uint64, without string) *cluster {
 			p.ResignAll(c.now)
 		case p.dead:
 			c.start(p.node, all)
-		case !slices.ContainsFunc(c.processes, func(o *process) bool { return o.dead }):
+		case slices.ContainsFunc(c.processes, func(o *process) bool { return o != p && !o.dead }):
 			p.dead = true
 		}
 	}

@@ -315,8 +315,12 @@ func (w *world) collect(key int, first cell) {
 	if certain && quiet {
 		w.collected[key] |= now.past
 		for _, n := range w.nodes {
-			n.cells[key] = cell{}
-			n.sync()
+			n.sync() // the barrier. The nodes then drop the cell one by one, and a crash may undo that.
+			n.after(time.Duration(n.name)*50*ms, func() {
+				if n.cells[key] == now {
+					n.cells[key] = cell{}
+				}
+			})
 		}
 	}
 	if !certain || now.past == 0 {
