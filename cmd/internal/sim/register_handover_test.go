@@ -91,6 +91,7 @@ func TestRemovalWaitsForTheRegisters(t *testing.T) {
 				succeed(t, s.AwaitSettled())
 				s.await("eu1", "ACL SETUSER alice on", "OK")
 				cut.cutOff(s.Cluster, c.leaving...)
+				time.Sleep(time.Second) // until the requests in flight are answered
 				s.want(c.leaving[0], "ACL DELUSER alice", "(integer) 1")
 				s.want(c.leaving[0], "CONFIG SET maxmemory-policy allkeys-lfu", "OK")
 				for _, change := range c.changes {
