@@ -20,6 +20,7 @@ type modelNode struct {
 	rows     Rows
 	stored   Acceptor
 	view     int // index of model.views
+	started  int // its view at its last restart
 
 	proposer *Proposer // nil: idle
 	change   byte      // 0: a round that changes nothing
@@ -33,6 +34,7 @@ type modelView struct{ members, leaving []uint64 }
 
 type message struct {
 	from, to uint64
+	view     int    // of the proposer
 	round    *Round // nil: a Learn
 	kind     Kind
 	body     []byte
@@ -173,7 +175,7 @@ func (m *model) checkChosen(n *modelNode) {
 
 func (m *model) restart(n *modelNode) {
 	a, err := DecodeAcceptor(n.rows)
-	*n = modelNode{actor: n.actor, view: n.view, rows: n.rows, acceptor: a}
+	*n = modelNode{actor: n.actor, view: n.view, started: n.view, rows: n.rows, acceptor: a}
 	if err == nil {
 		n.stored = a
 	}
@@ -182,7 +184,7 @@ func (m *model) restart(n *modelNode) {
 
 func (m *model) broadcast(n *modelNode, r *Round, q Request) {
 	for _, to := range m.views[n.view].members {
-		m.network = append(m.network, message{from: n.actor, to: to, round: r, kind: q.Kind, body: q.Encode()})
+		m.network = append(m.network, message{from: n.actor, to: to, view: n.view, round: r, kind: q.Kind, body: q.Encode()})
 	}
 }
 
@@ -220,6 +222,9 @@ func (m *model) giveUp(n *modelNode) {
 func (m *model) deliver(msg message) {
 	n := m.nodes[msg.to]
 	if n == nil || m.nodes[msg.from] == nil { // the connections of a node that is gone have ended
+		return
+	}
+	if msg.kind == Prepare && msg.view < n.started { // a proposer gets a node's history before it can ask that node again
 		return
 	}
 	defer m.checkChosen(n)
