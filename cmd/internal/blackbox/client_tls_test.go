@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -181,7 +183,7 @@ func TestTLSBesidePlainPorts(t *testing.T) {
 }
 
 // namesOnly returns nil if CLUSTER SLOTS, CLUSTER NODES and MOVED name the two addresses, of which
-// the first is that of rdb, and no others.
+// the first is that of rdb, and no others. SLOTS and NODES also name the replica port of each.
 func namesOnly(t *testing.T, rdb *redis.Client, addrs []string) error {
 	ctx := t.Context()
 	slots, nodes, moved := map[string]bool{}, map[string]bool{}, map[string]bool{addrs[0]: true}
@@ -199,10 +201,13 @@ func namesOnly(t *testing.T, rdb *redis.Client, addrs []string) error {
 			moved[addr] = true
 		}
 	}
-	for _, named := range []map[string]bool{slots, nodes, moved} {
-		if len(named) != 2 || !named[addrs[0]] || !named[addrs[1]] {
-			return fmt.Errorf("SLOTS names %v, NODES %v, and MOVED %v", slots, nodes, moved)
-		}
+	masters, all := map[string]bool{}, map[string]bool{}
+	for _, addr := range addrs {
+		replica := launch.Loopback(int(netip.MustParseAddrPort(addr).Port()) + 10000)
+		masters[addr], all[addr], all[replica] = true, true, true
+	}
+	if !maps.Equal(slots, all) || !maps.Equal(nodes, all) || !maps.Equal(moved, masters) {
+		return fmt.Errorf("SLOTS names %v, NODES %v, and MOVED %v", slots, nodes, moved)
 	}
 	return nil
 }
