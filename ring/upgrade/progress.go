@@ -21,18 +21,16 @@ func DescribeProgress(v *gossip.View, self string) string {
 			older = append(older, m.Name)
 		}
 	}
-	var causes, steps []string
-	if len(older) > 0 {
-		causes = append(causes, "an older release at "+strings.Join(older, ", "))
-		steps = append(steps, "with "+ThisRelease)
+	byRelease := "an older release at " + strings.Join(older, ", ")
+	byFlag := "--compatible-with " + PreviousRelease + " at " + strings.Join(held, ", ")
+	const note = "The upgrade is held by %s. You can still go back. To %s, one at a time, and wait for `cluster settled` before each."
+	switch {
+	case len(older) > 0 && len(held) > 0:
+		return fmt.Sprintf(note, byRelease+" and by "+byFlag, "go on, restart the older nodes with "+ThisRelease+" and that flag")
+	case len(older) > 0:
+		return fmt.Sprintf(note, byRelease, "finish it, restart the older nodes with "+ThisRelease)
+	case len(held) > 0:
+		return fmt.Sprintf(note, byFlag, "finish it, restart the nodes without that flag")
 	}
-	if len(held) > 0 {
-		causes = append(causes, "--compatible-with "+PreviousRelease+" at "+strings.Join(held, ", "))
-		steps = append(steps, "without that flag")
-	}
-	if len(causes) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("The upgrade is held by %s. To finish it, restart these nodes one at a time %s.",
-		strings.Join(causes, " and by "), strings.Join(steps, " and "))
+	return ""
 }

@@ -34,6 +34,5 @@ func CheckCompatibleWith(version string) error {
 	if release := ReleaseOf(version); version == "" || release == PreviousRelease || release == ThisRelease {
 		return nil
 	}
-	return fmt.Errorf("--compatible-with %q: give %s, the only earlier release that this one works with, or %s; or remove the flag",
-		version, PreviousRelease, ThisRelease)
+	return fmt.Errorf("--compatible-with %q: give %s, the only earlier release that this one works with, or remove the setting", version, PreviousRelease)
 }

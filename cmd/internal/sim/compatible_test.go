@@ -33,7 +33,7 @@ func (s *siteRun) wantUpgrade(format int, protocol peer.Version, holders string)
 	}
 	var note string
 	if holders != "" {
-		note = fmt.Sprintf("The upgrade is held by --compatible-with %s at %s. To finish it, restart these nodes one at a time without that flag.", upgrade.PreviousRelease, holders)
+		note = fmt.Sprintf("The upgrade is held by --compatible-with %s at %s. You can still go back. To finish it, restart the nodes without that flag, one at a time, and wait for `cluster settled` before each.", upgrade.PreviousRelease, holders)
 	}
 	if status := s.status("eu1"); status.Protocol != int(protocol) || status.Upgrade != note {
 		s.t.Errorf("all speak %d, and the status says %q; want %d and %q", status.Protocol, status.Upgrade, protocol, note)

@@ -123,7 +123,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.Var((*cli.Number)(&c.MaxSiblings), "max-siblings", "`NUMBER` versions that a write may leave in a key")
 	fs.Var((*cli.Number)(&c.Databases), "databases", "`NUMBER` databases that clients can SELECT, from 0 on; the same on\nall nodes. Cluster-aware clients have database 0 only")
 
-	fs.StringVar(&s.File, "config", "", "`FILE` TOML, in which every flag may be a key; or a redis.conf:\nRedis's lines, and the flags for Sentinel, TLS for clients,\nusers, backups, --addr-mode, --http-auth, --peer-tls-transition,\n--pipeline-order and --request-memory")
+	fs.StringVar(&s.File, "config", "", "`FILE` TOML, in which every flag may be a key; or a redis.conf:\nRedis's lines, and the flags for Sentinel, TLS for clients,\nusers, backups, --addr-mode, --http-auth, --peer-tls-transition,\n--compatible-with, --pipeline-order and --request-memory")
 	fs.Var((*parameters)(&c.RedisConfig), RedisConfigFlag, "`LINE` of redis.conf: a parameter of CONFIG SET that has no flag\n(may be repeated)")
 	fs.StringVar(&c.CompatibleWith, "compatible-with", "", "`RELEASE` keep its peer protocol and data format, so that an\nupgrade from it can be taken back")
 	fs.BoolVar(&c.Redis70, "announce-redis-7-0", false, "XINFO and CLIENT INFO keep the fields of Redis 7.0, as go-redis\nbefore 9.2 needs, whatever announce-redis-version says")

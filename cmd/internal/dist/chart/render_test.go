@@ -181,6 +181,9 @@ func TestCompatibleWith(t *testing.T) {
 	if args := render(t).nodeContainer().Args; strings.Contains(strings.Join(args, " "), "compatible-with") {
 		t.Errorf("without the value: %q", args)
 	}
+	if output, err := runHelm(t, "template", chartDir, "--set=compatibleWith=0.13,image.tag=0.13.0"); err == nil || !strings.Contains(output, "to go back") {
+		t.Errorf("an image that refuses the flag gets it: %v\n%s", err, output)
+	}
 	if output, err := runHelm(t, "template", chartDir, "--set=compatibleWith=latest"); err == nil || !strings.Contains(output, "compatibleWith") {
 		t.Errorf("with a value that is no release: %v, %q", err, output)
 	}
