@@ -208,7 +208,7 @@ func (d *Decommission) checkDrained(v *gossip.View) (drained bool, obstacle erro
 }
 
 // HandOverRegisters returns nil once no value of a register can be lost with this node, which leaves alone or with
-// its site (invariant: revocations last). A minority does not wait, so it can leave while another site is away.
+// its site (invariant: revocations last). A minority of the voters does not wait, so it can leave while another site is away.
 func (d *Decommission) HandOverRegisters(ctx context.Context) error {
 	if !slices.ContainsFunc(d.Registers, Register.NeedsHandover) {
 		return nil

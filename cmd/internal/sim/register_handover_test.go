@@ -127,3 +127,17 @@ func TestLeaveNeedsNoOtherSite(t *testing.T) {
 		s.awaitRemoved(s.t, "eu3", func() { time.Sleep(time.Second) })
 	})
 }
+
+// A site that has never been active is removed at once, so it must make no change by itself, even as a majority.
+func TestNewSiteChangesNoUsersAlone(t *testing.T) {
+	inSite(t, 1, nil, func(s *siteRun) {
+		s.await("eu1", "ACL SETUSER alice on", "OK")
+		s.startSite("us", 3)
+		s.await("eu1", "DCLUSTER SITE ADD us NODES 4", "Nodes that are started")
+		time.Sleep(30 * time.Second) // until its members are voters
+		s.want("us1", "ACL SETUSER bob on", "OK")
+		s.cut("us")
+		time.Sleep(5 * time.Second)
+		s.want("us1", "ACL DELUSER alice", "-NOQUORUM")
+	})
+}

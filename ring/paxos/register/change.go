@@ -289,7 +289,8 @@ func (r *Register) viewCluster() cluster {
 func viewMembership(v *gossip.View) (m paxos.Membership) {
 	for _, member := range v.Ring.Everyone() {
 		m.Members = append(m.Members, member.Actor)
-		if member.Leaving || v.Ring.SiteOf(member.Name).State() == ring.Leaving {
+		site := v.Ring.SiteOf(member.Name)
+		if member.Leaving || site.State() == ring.Leaving || site.IsNew() { // a new site is removed without a handover
 			m.Leaving = append(m.Leaving, member.Actor)
 		}
 	}
