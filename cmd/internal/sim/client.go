@@ -71,7 +71,7 @@ func (c *Client) Pipeline(commands ...[]string) ([]any, error) {
 	return replies, nil
 }
 
-// Transaction is Pipeline between MULTI and EXEC.
+// Transaction is Pipeline between MULTI and EXEC. If a command is not queued, it returns that error, of which EXECABORT says nothing.
 func (c *Client) Transaction(commands ...[]string) ([]any, error) {
 	all := append(append([][]string{{"MULTI"}}, commands...), []string{"EXEC"})
 	replies, err := c.Pipeline(all...)
@@ -80,13 +80,25 @@ func (c *Client) Transaction(commands ...[]string) ([]any, error) {
 	}
 	switch said := replies[len(replies)-1].(type) {
 	case redis.Error:
-		return nil, said
+		return nil, firstError(replies)
 	case []any:
 		if len(said) == len(commands) {
 			return said, nil
 		}
 	}
-	return nil, fmt.Errorf("%w: EXEC said %v", ErrLost, replies[len(replies)-1])
+	return nil, fmt.Errorf("%sto EXEC: %v", unexpected, replies[len(replies)-1])
+}
+
+func firstError(replies []any) error {
+	for _, reply := range replies {
+		if list, ok := reply.([]any); ok {
+			reply = firstError(list)
+		}
+		if err, ok := reply.(error); ok {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *Client) connect(deadline time.Time) (err error) {

@@ -146,7 +146,7 @@ func (o *Op) command(s *Session) []string {
 
 // fail records a missing reply, and whether the operation may have taken effect.
 func (o *Op) fail(err error) {
-	o.Err = err.Error()
+	o.Err = strings.TrimPrefix(err.Error(), "EXECABORT Transaction discarded because of: ")
 	var said redis.Error
 	switch {
 	case errors.Is(err, ErrNotSent):

@@ -245,18 +245,6 @@ func (r *fullRun) send(commands ...[]string) ([]any, error) {
 	return replies, firstError(append(replies, err))
 }
 
-func firstError(replies []any) error {
-	for _, reply := range replies {
-		if list, ok := reply.([]any); ok {
-			reply = firstError(list)
-		}
-		if err, ok := reply.(error); ok {
-			return err
-		}
-	}
-	return nil
-}
-
 // addValues adds a batch of values.
 func (r *fullRun) addValues() error {
 	var adds, expiries [][]string
