@@ -482,11 +482,12 @@ func (c *Cluster) unsettled(host *memnet.Host) (string, error) {
 			continue
 		}
 		asked[site] = true
+		ofSites, sitesErr := c.unsettledSites(host, name) // first, since a suspended cluster never settles
 		if settled, why, err := Settled(host, addr); !settled {
 			return cmp.Or(why, "no reason"), err
 		}
-		if why, err := c.unsettledSites(host, name); why != "" || err != nil {
-			return why, err
+		if ofSites != "" || sitesErr != nil {
+			return ofSites, sitesErr
 		}
 	}
 	return "", nil
