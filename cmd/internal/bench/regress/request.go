@@ -97,15 +97,15 @@ func findLedTags(ctx context.Context, client *redis.Client) (*strings.Replacer, 
 	if err != nil {
 		return nil, err
 	}
-	ranges, err := client.ClusterSlots(ctx).Result()
-	if err != nil {
+	ranges := redis.NewClusterSlotsCmd(ctx, "CLUSTER", "SLOTS")
+	if err := client.Process(ctx, ranges); err != nil {
 		return nil, err
 	}
 	var pairs []string
 	for i := range keys {
 		tag := fmt.Sprintf("{%d}", i)
 		slot := int(ring.Slot([]byte(tag)))
-		if slices.ContainsFunc(ranges, func(r redis.ClusterSlot) bool { return r.Start <= slot && slot <= r.End && r.Nodes[0].ID == id }) {
+		if slices.ContainsFunc(ranges.Val(), func(r redis.ClusterSlot) bool { return r.Start <= slot && slot <= r.End && r.Nodes[0].ID == id }) {
 			pairs = append(pairs, fmt.Sprintf("{led%d}", len(pairs)/2), tag)
 		}
 		if len(pairs) == 2*hotKeys {
