@@ -140,8 +140,11 @@ func onFiles(kinds []string, args ...string) func(*labCluster) func() {
 func TestGrayFailure(t *testing.T) {
 	testenv.Long(t)
 	rows := make([]string, len(grayFaults))
+	heading, rule := "| One node | Its condition |", "|---|---|"
 	for _, nodes := range sample([]int{3, 5}, 1) {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			heading += fmt.Sprintf(" Errors, of %d nodes | Rate | Given twice |", nodes)
+			rule += "---|---|---|"
 			dead := runWithDeadNode(t, nodes)
 			for i, f := range sample(grayFaults, 6) {
 				t.Run(f.name, func(t *testing.T) {
@@ -162,7 +165,7 @@ func TestGrayFailure(t *testing.T) {
 			}
 		})
 	}
-	fmt.Println("| One node | Its condition | Errors, of 3 nodes | Rate | Given twice | Errors, of 5 | Rate | Given twice |\n|---|---|---|---|---|---|---|---|")
+	fmt.Println(heading + "\n" + rule)
 	fmt.Println(strings.Join(slices.DeleteFunc(rows, func(row string) bool { return row == "" }), "\n"))
 }
 
