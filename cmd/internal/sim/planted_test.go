@@ -11,10 +11,12 @@ import (
 
 // This file plants faults that need no compiler, so that CI sees its own seeds catch them. Those in the code are mutations.
 
-// plantedRun runs the beginning of one of CI's seeds with single faults.
-func plantedRun(t *testing.T, length time.Duration, sabotage func(*config.Config)) (r Run, res Result) {
+// plantedRun runs the beginning of one of CI's seeds with single faults. Its clients hurry, and keep their keys, so that
+// no planted fault escapes by chance.
+func plantedRun(t *testing.T, sabotage func(*config.Config)) (r Run, res Result) {
 	r = Draw(shortSeeds[len(shortSeeds)-2])
-	r.Length, r.Sabotage = length, sabotage
+	r.Length, r.Sabotage = 30*time.Second, sabotage
+	r.Load.MaxThink, r.Load.Fresh = 30*time.Millisecond, false
 	defer startWatchdog(t.Name())()
 	simulate(t, func(t *testing.T) {
 		var err error
@@ -30,7 +32,7 @@ func TestSmallQuorumsAreCaught(t *testing.T) {
 		"W=1": func(cfg *config.Config) { cfg.W = 1 },
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, res := plantedRun(t, 40*time.Second, sabotage)
+			_, res := plantedRun(t, sabotage)
 			t.Logf("%d violations", len(res.Broken))
 			if len(res.Broken) == 0 {
 				t.Error("no check notices it")
@@ -42,7 +44,7 @@ func TestSmallQuorumsAreCaught(t *testing.T) {
 // Each forgery changes replies in a correct history. The checks must notice most of those, since a fault or
 // a concurrent write explains only a few.
 func TestForgedRepliesAreCaught(t *testing.T) {
-	r, res := plantedRun(t, 40*time.Second, nil)
+	r, res := plantedRun(t, nil)
 	if len(res.Broken) > 0 {
 		t.Fatal(strings.Join(dropSimilar(res.Broken), "\n"))
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// floors are the verdicts that CI's seeds of a test must reach together. Each is at most half of the usual count, which
+// floors are the verdicts that CI's seeds of a test must reach together. Each is about half of the usual count, which
 // go test -v prints. If a change falls below one, choose seeds that judge more.
 var floors = map[string]Verdicts{
 	"TestRandom": {
