@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/dynaring/dynaring/replica/wire"
@@ -88,4 +89,35 @@ func TestRecentWrites(t *testing.T) {
 		}
 	})
 	t.Log(told, "of", asked, "times the writes were known")
+}
+
+// The log speaks only of the stored head, however a key's lives fall into groups. Otherwise a peer that lacks
+// writes is told that it has them all (invariant: read your writes).
+func TestRecentWritesEndWithTheirCollection(t *testing.T) {
+	t.Parallel()
+	g := startRig(t, storage.Options{}, Options{Lanes: 1})
+	defer g.close()
+	value, names, answered := strings.Repeat("v", 64), manyNames(200), 0
+	for groupEnds := range 1 << 4 {
+		k := keyOf(groupEnds)
+		writes := []Update{editOf(k, value, names...), editOf(k, "1", "f"), del(k), editOf(k, "2", "f"), editOf(k, value, names...)}
+		first := 0
+		for last := range writes {
+			if groupEnds&(1<<last) == 0 && last < len(writes)-1 {
+				continue
+			}
+			g.writeAll(writes[first : last+1]...)
+			first = last + 1
+			stored := g.get(k)
+			if _, now, ok := g.MissingWrites(k, stored.Observed()); ok {
+				answered++
+				if now.Digest() != stored.Digest() {
+					t.Errorf("groups %04b: after write %d, the log ends with an earlier head", groupEnds, last)
+				}
+			}
+		}
+	}
+	if answered == 0 {
+		t.Error("the log has never answered")
+	}
 }
