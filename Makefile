@@ -58,7 +58,6 @@ test = go run ./cmd/internal/testreport $(1) -vet=off -count=1 -timeout $(TIMEOU
 TIMEOUT := 1h
 test: TIMEOUT := 10m
 race: TIMEOUT := 20m
-UNITS = $$(go list ./... | grep -v -e /sim$$ -e /blackbox$$)
 CMD_UNITS = $$(go list ./cmd/... | grep -v -e /sim$$ -e /blackbox$$ -e /layers$$)
 # A plain go test ./... must pass too. Compiling everything again without GOFLAGS would double CI's time, so these
 # tests are built with the flags, and run without the variables. Only the seed stays fixed.

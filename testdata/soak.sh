@@ -27,7 +27,7 @@ simulate() {
   if [ -n "${EXACT:-}" ]; then
     exec "${replay[@]}" -seed "$1" -log "$logs/seed-$1.history"
   fi
-  exec "$binary" -test.run "$seeded/^seed=" -test.v -sim.seed="$1" -sim.log="$logs/seed-$1.history"
+  exec "$binary" -test.run "$seeded/^seed=" -test.v -test.failfast -sim.seed="$1" -sim.log="$logs/seed-$1.history"
 }
 
 # repeats SEED prints the command that repeats its failure. It runs in the
