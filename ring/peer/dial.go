@@ -82,6 +82,7 @@ func (p *Peers) keepConnected(ctx context.Context, r *remote, class Class) {
 		lane.mu.Lock()
 		lane.mu.dials++
 		lane.mu.lastErr = err
+		lane.publishPresence()
 		lane.mu.Unlock()
 		failLog.recordFailure(connected, err, time.Duration(p.now()))
 		if connected && p.now()-began > int64(backoffMax) {
@@ -191,8 +192,9 @@ func (n *outbound) disconnected(l *link) {
 	l.describe(&last)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.link.Store(nil)
 	n.mu.left = l.leaving.Load()
+	n.publishPresence()
+	n.link.Store(nil)
 	n.mu.timeouts += last.Timeouts
 }
 

@@ -184,34 +184,3 @@ func (l *link) describe(s *Stats) {
 	s.FramesOut, s.BytesOut, s.Writes = l.mu.framesOut, l.mu.queued, l.mu.writes
 	s.Timeouts, s.Overloads = l.mu.timeouts, l.mu.overloads
 }
-
-// Presence is what this node's connections say about a peer's process.
-type Presence uint8
-
-// The values of Presence.
-const (
-	// Running: a connection to or from the peer is open, or the first attempt to connect is not over.
-	Running Presence = iota
-	// Gone: no connection is left, and new ones are refused or not wanted. Every request that the
-	// peer has sent was handed to the Handler, or never will be.
-	Gone
-	// Silent: the peer neither answers nor refuses, as in Stats.Silent.
-	Silent
-)
-
-// Presence returns the known state of a peer's process. Unlike Up, it distinguishes a peer that
-// has ended from a peer that this node has not connected to yet.
-func (p *Peers) Presence(name string) Presence {
-	var dialled Stats
-	r := (*p.table.Load())[name]
-	if r != nil {
-		r.conns[Foreground].describe(&dialled)
-	}
-	switch {
-	case dialled.Silent:
-		return Silent
-	case r != nil && dialled.Dials == 0 || slices.ContainsFunc(p.links(nil), func(l *link) bool { return l.remoteID.Name == name }):
-		return Running
-	}
-	return Gone
-}
