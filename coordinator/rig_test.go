@@ -356,4 +356,4 @@ func (c *always) Run(tx *replica.CellTx) error { return tx.Change(replica.Change
 func changeOf(u replica.Update) *replica.Change { return (*replica.Change)(u.Operation.(*always)) }
 
 // Degraded reports whether this node passes another one over, because it failed to store something.
-func (c *Coordinator) Degraded(node string) bool { return c.IsDegraded(c.PeerName(node)) }
+func (c *Coordinator) Degraded(node string) bool { return c.Status(node).IsDegraded() }

@@ -211,13 +211,13 @@ func (w *Queues) Run(ctx context.Context) {
 func (w *Queues) onTick() {
 	w.checkKeys(w.leader.ExpiredKeys(w.opts.Now().UnixMilli()))
 	for node, session := range w.failed {
-		if w.peers.Up(node) { // else another node becomes the leader
+		if w.router.Status(node).Contact == route.Up { // else another node becomes the leader
 			delete(w.failed, node)
 			w.clients.SessionLost(node, session)
 		}
 	}
 	for _, node := range w.leader.Nodes() {
-		if node != w.router.Self() && !w.peers.Up(node) {
+		if !w.router.Status(node).IsReachable() {
 			w.checkKeys(w.leader.Forget(node))
 		}
 	}
@@ -279,7 +279,7 @@ func (w *Queues) currentRouting() (s routingState) {
 	}
 	s.health = map[string]route.Health{}
 	for _, m := range s.ring.Members() {
-		s.health[m.Name] = w.router.HealthIn(&v, m.Name, nil)
+		s.health[m.Name] = w.router.StatusIn(&v, m.Name).Health()
 	}
 	return s
 }

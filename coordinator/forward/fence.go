@@ -2,11 +2,11 @@ package forward
 
 import (
 	"bytes"
-	"slices"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version/hlc"
@@ -33,10 +33,12 @@ func (d *forwardDriver) setOrder(l *execLeg) {
 	if l.ordered && sets {
 		l.fence = d.fw.replica.Timestamp() + hlc.TimestampAt((d.window + l.hedgeAt.Sub(l.Sent)).Milliseconds())
 	}
-	l.lastResort = d.fw.router.IsFailing(l.Node)
+	l.lastResort = d.fw.router.Status(l.Node).IsFailing()
 	d.x.Ordered, d.x.Fence = l.ordered, l.fence
-	d.x.Bypass = l.ordered && slices.ContainsFunc(d.x.Unreachable, func(node string) bool { return d.fw.peers.Presence(node) == peer.Silent })
+	d.x.Bypass = l.ordered && d.fw.router.AnyStatus(d.x.Unreachable, isSilent)
 }
+
+func isSilent(s route.Status) bool { return s.Contact == route.Paused || s.Contact == route.Silent }
 
 // widenFence gives the next frames more time, after a healthy node has been too busy for a frame's fence.
 func (d *forwardDriver) widenFence(l *execLeg) {
@@ -46,7 +48,8 @@ func (d *forwardDriver) widenFence(l *execLeg) {
 
 // isLost reports whether a frame's node has begun to fail, and is not worth waiting for.
 func (d *forwardDriver) isLost(l *execLeg) bool {
-	return !l.lastResort && d.fw.router.IsFailing(l.Node) && (!d.fw.peers.Up(l.Node) || time.Since(l.Sent) >= peer.SuspectAfter)
+	s := d.fw.router.Status(l.Node)
+	return !l.lastResort && s.IsFailing() && (!s.IsReachable() || time.Since(l.Sent) >= peer.SuspectAfter)
 }
 
 // failOverWrites abandons the fenced frames that are lost, as soon as their fences have passed. Their late answers are

@@ -172,7 +172,7 @@ var errHandoffsUnread = errors.New("a node's hints and strays cannot be read")
 func (s *sweeper) sweepHandoffs(v *route.View) error {
 	var g errgroup.Group
 	for _, m := range v.Ring.Members() {
-		if m.Name != s.sc.router.Self() && !s.sc.peers.Up(m.Name) {
+		if !s.sc.router.Status(m.Name).IsReachable() {
 			continue
 		}
 		g.Go(func() error {

@@ -56,7 +56,7 @@ func (s *claims) add(q *Quorums, nodes []string, cost int, forwarded bool) {
 		at := q.router.PeerName(n)
 		if i := slices.IndexFunc(*s, func(k claim) bool { return k.node == at }); i >= 0 {
 			(*s)[i].cost += cost
-		} else if q.router.IsDegraded(at) || at != "" && !q.peers.Up(at) {
+		} else if status := q.router.Status(at); status.IsDegraded() || !status.IsReachable() {
 			continue // no write waits for a degraded or unreachable node
 		} else {
 			*s = append(*s, claim{node: at, flow: q.router.Window(at, peer.KindApply, forwarded), cost: cost, legs: 1})

@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -133,14 +132,14 @@ func (q *Quorums) runResends(ctx context.Context) {
 func (q *Quorums) resendTxn(ctx context.Context, s stalledTxn) {
 	defer s.unpin()
 	own := []Prepared{{Cells: s.cells, Commit: func(done func(error)) { done(nil) }}}
-	isRefusing := func(node string) bool { return q.peers.Up(node) && q.router.Bypassed(node) }
+	isRefusing := func(owner route.Status) bool { return owner.Contact == route.Up && owner.Disk == route.CannotStore }
 	for tries, pause := 0, resendInterval; !q.replica.Unconfirmed.Of(s.txn).Await(pause) && ctx.Err() == nil; {
 		p, began := q.router.Ring().Lookup(s.cells[0].Key.Slot), time.Now()
 		if need := q.router.WriteQuorum(2, p.Width); q.router.CountReachable(need, p.Owners, p.HintHolders()) < need {
 			continue
 		}
 		q.replica.Unconfirmed.Before(s.txn).Await(q.router.Timeout() / 4) // bounded: two batches can each be earlier in one slot
-		if tries++; q.Replicate(ctx, route.Quorum{W: 2}, own).OK || tries == maxResends || slices.ContainsFunc(p.Owners, isRefusing) {
+		if tries++; q.Replicate(ctx, route.Quorum{W: 2}, own).OK || tries == maxResends || q.router.AnyStatus(p.Owners, isRefusing) {
 			q.replica.Unconfirmed.Confirm(s.txn)
 		}
 		pause = max(resendInterval, min(time.Since(began), q.router.Timeout()))

@@ -18,33 +18,27 @@ import (
 
 // scripted is a peerState that a golden file sets. By default a node is Healthy.
 type scripted struct {
-	stand map[string]route.Health
+	stand map[string]route.Status
 }
 
 func newScripted() *scripted {
-	return &scripted{map[string]route.Health{}}
+	return &scripted{map[string]route.Status{}}
 }
 
 // hear applies a line that describes a node, and reports whether the line is one.
 func (s *scripted) hear(node, what string) bool {
 	switch what {
 	case "is down":
-		s.stand[node] = route.Unreachable
+		s.stand[node] = route.Status{Contact: route.Silent}
 	case "is degraded":
-		s.stand[node] = route.Degraded
+		s.stand[node] = route.Status{Disk: route.CannotStore}
 	default:
 		return false
 	}
 	return true
 }
 
-func (s *scripted) Health(node string) route.Health {
-	if stand, ok := s.stand[node]; ok {
-		return stand
-	}
-	return route.Healthy
-}
-func (s *scripted) Bypassed(node string) bool              { return s.Health(node) <= route.Degraded }
+func (s *scripted) Status(node string) route.Status        { return s.stand[node] }
 func (s *scripted) HedgeDelay(string, uint8) time.Duration { return 20 * time.Millisecond }
 func (s *scripted) CanProxy(origin, node string) bool      { return origin != "" && origin != node }
 

@@ -96,7 +96,7 @@ func (d *readDriver) passSlotsOn() {
 // canRunAt reports whether the owner that a leg has asked can run a command. If only the origin reaches
 // that owner, the origin passes the command on.
 func (d *readDriver) canRunAt(l *readLeg) bool {
-	health := d.q.router.Health(l.Node)
+	health := d.q.router.Status(l.Node).Health()
 	return health > route.Degraded || l.proxied && health == route.Unreachable
 }
 

@@ -131,8 +131,8 @@ func (q *Quorums) Relay(ctx context.Context, cells []wire.KeyedCell, accepted ti
 	r := q.router.Ring()
 	for _, kc := range cells {
 		owners, leader := r.Lookup(kc.Key.Slot).Owners, ""
-		if !slices.Contains(owners, q.router.Self()) || q.router.IsDegraded("") {
-			at := slices.IndexFunc(owners, func(o string) bool { return q.router.Health(o) > route.Degraded })
+		if !slices.Contains(owners, q.router.Self()) || q.router.Status("").IsDegraded() {
+			at := slices.IndexFunc(owners, func(o string) bool { return q.router.Status(o).Health() > route.Degraded })
 			if at < 0 {
 				return false
 			}

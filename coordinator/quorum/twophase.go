@@ -254,7 +254,7 @@ func (c *commit) awaitLegs(ctx context.Context, legs []*writeLeg) {
 		c.Mu.Lock()
 		open := l.unanswered > 0
 		c.Mu.Unlock()
-		return open && c.q.router.Health(l.node) != route.Unreachable
+		return open && c.q.router.Status(l.node).IsReachable()
 	}
 	for slices.ContainsFunc(legs, isOpen) && time.Now().Before(c.Last) && ctx.Err() == nil {
 		c.Sleep(ctx, time.Now().Add(route.PollInterval))

@@ -3,6 +3,7 @@
 //
 //	route.go, leader.go  which node runs a command; which node leads a slot
 //	quorum.go            R and W
+//	status.go            the one Status of each node, derived from all detectors
 //	health.go            degraded nodes, which can be reached but cannot store
 //	latency.go           response times, from which hedge delays follow
 //	admission.go         admission windows: backpressure instead of timeouts

@@ -57,7 +57,7 @@ func (rt *Router) relayTarget(asker string, body []byte) string {
 		return ""
 	}
 	owners := slices.DeleteFunc(slices.Clone(p.Owners), func(o string) bool {
-		return rt.HealthIn(&v, o, []string{asker}) <= Degraded
+		return o == asker || rt.StatusIn(&v, o).Health() <= Degraded
 	})
 	if len(owners) == 0 {
 		return ""

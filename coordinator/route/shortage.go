@@ -114,7 +114,7 @@ func (rt *Router) Shortage() error {
 	all := clusterHealth{of: map[string]Health{}, leaving: map[string]bool{}}
 	e := ShortageError{Transient: v.Ring.Changing(), In: map[ring.Range]bool{}}
 	for _, m := range v.Ring.Members() {
-		s := rt.HealthIn(&v, m.Name, nil)
+		s := rt.StatusIn(&v, m.Name).Health()
 		all.add(m.Name, s, m.Leaving)
 		switch s {
 		case Unreachable:

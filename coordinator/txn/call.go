@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
+	"github.com/dynaring/dynaring/ring/outlier"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
@@ -41,7 +42,10 @@ func (p *Participant) Call(node string, m *Message) (a Response, err error) {
 func (p *Participant) sendMessage(node string, m *Message, body []byte, deadline time.Time, done func(peer.Reply)) {
 	toLeader := m.Kind != msgBarrier && m.Kind != msgRecover && m.Kind != msgFindRecord && m.Kind != msgIsRunning
 	stop := afterCondition(
-		func() bool { return route.IsSuspected(p.peers, node) || toLeader && p.router.HasResigned(node) },
+		func() bool {
+			s := p.router.Status(node)
+			return s.IsSuspected() || toLeader && s.Service == outlier.Resigned
+		},
 		func() { done(peer.Reply{Err: peer.ErrTimeout}) },
 	)
 	p.peers.Call(node, peer.Foreground, peer.KindTxn, body, deadline, func(r peer.Reply) {
@@ -113,7 +117,7 @@ func (p *Participant) callWithCommands(node string, m *Message) (Response, error
 			return DecodeResponse(r.Body, &m.Exec)
 		case <-timer.C:
 		}
-		if last || !p.peers.Up(node) {
+		if last || p.router.Status(node).Contact != route.Up {
 			return Response{}, peer.ErrTimeout
 		}
 		a, err := p.Call(node, &Message{ID: m.ID, Kind: MsgContinue, Timeout: m.Timeout})
@@ -134,7 +138,7 @@ func (p *Participant) broadcast(m *Message, take func(Response) bool) {
 	var nodes []string
 	for _, member := range r.Members() {
 		node := p.router.PeerName(member.Name)
-		if node == "" || p.peers.Up(node) {
+		if p.router.Status(node).IsReachable() {
 			nodes = append(nodes, node)
 		}
 	}

@@ -207,11 +207,12 @@ func (p *Participant) expireLeases() {
 		}
 	}
 	for id, l := range t.holders {
-		if stalled := l.coordinator != "" && p.peers.MayBePaused(l.coordinator); stalled != l.stalled {
+		contact := p.router.Status(l.coordinator).Contact
+		if stalled := contact == route.Paused; stalled != l.stalled {
 			l.stalled = stalled
 			t.jobs.Go(func() { l.MarkStalled(stalled) })
 		}
-		if l.coordinator != "" && !l.probing && l.isIdle() && !p.peers.Up(l.coordinator) && p.peers.Presence(l.coordinator) == peer.Gone {
+		if contact == route.Gone && !l.probing && l.isIdle() {
 			l.probing = true
 			t.jobs.Go(func() { p.expireIfOrphaned(id, l) })
 		}

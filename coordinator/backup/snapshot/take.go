@@ -161,7 +161,7 @@ func (s *Snapshot) askMembers(ctx context.Context, names []string, m message, an
 	router := s.service.router
 	quorum.Gather(ctx, quorum.Round[struct{}]{
 		Nodes: names,
-		Up:    func(name string) bool { return name == router.Self() || router.Peers().Up(name) },
+		Up:    func(name string) bool { return router.Status(name).IsReachable() },
 		Ask: func(i int, done func(struct{}, error)) {
 			s.service.callMember(names[i], m, func(err error) { done(struct{}{}, err) })
 		},

@@ -82,7 +82,7 @@ func New(o Options) *Workers {
 	b.Auditor = tombstone.NewAuditor(self, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Collector = tombstone.NewCollector(tombstone.Options{
 		Self: self, Clock: o.Clock, Pace: b.Pacer, Stalls: b.Stalls, Budget: o.Store.Budget,
-		Write: o.Coordinator.FreeSpace, CanStore: func(member string) bool { return o.Coordinator.Health(member) > route.Degraded },
+		Write: o.Coordinator.FreeSpace, CanStore: func(member string) bool { return o.Coordinator.Status(member).Health() > route.Degraded },
 	}, o.Replica, &o.Mesh.Peers, b.Auditor)
 	b.Decommission = antientropy.NewDecommission(antientropy.DecommissionOptions{
 		Self: self, Clock: o.Clock, Logger: o.Logger.With("part", "members"), Clients: o.Clients,

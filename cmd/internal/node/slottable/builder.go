@@ -102,7 +102,7 @@ func (b *Builder) isCurrent(v *gossip.View) bool {
 		return !isMember
 	}
 	for i, health := range last.health {
-		if b.Coordinator.Health(last.table.Nodes[i].Name) != health {
+		if b.Coordinator.Status(last.table.Nodes[i].Name).Health() != health {
 			return false
 		}
 	}
@@ -130,7 +130,7 @@ func (b *Builder) rebuild() {
 func (b *Builder) observe(v *gossip.View) state {
 	s := state{view: v}
 	for _, m := range v.Ring.Members() {
-		s.health = append(s.health, b.Coordinator.Health(m.Name))
+		s.health = append(s.health, b.Coordinator.Status(m.Name).Health())
 	}
 	return s
 }

@@ -96,7 +96,7 @@ func TestOwnersNeverRedirectInACircle(t *testing.T) {
 
 func drawHealth(t *rapid.T, v *gossip.View) state {
 	n := len(v.Ring.Members())
-	health := rapid.SampledFrom([]route.Health{route.Healthy, route.Unreachable, route.Healthy, route.Degraded, route.Suspected})
+	health := rapid.SampledFrom([]route.Health{route.Healthy, route.Unreachable, route.Healthy, route.Degraded, route.Doubted})
 	return state{v, rapid.SliceOfN(health, n, n).Draw(t, "health")}
 }
 

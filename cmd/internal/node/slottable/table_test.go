@@ -104,7 +104,7 @@ func checkRange(t *rapid.T, table *topology.SlotTable, leader int, p *ring.Prefe
 		switch i := placeOf(table, o); {
 		case states[i] == route.Healthy:
 			fit = append(fit, i)
-		case states[i] == route.Suspected:
+		case states[i] == route.Doubted:
 			reachable = append(reachable, i)
 		}
 	}
