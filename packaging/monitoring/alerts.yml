@@ -20,6 +20,24 @@ groups:
           description: Its keys have one replica fewer. Start it again, or replace it.
           runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-node-died
 
+      # One alert for each direction. Others have to reach both ends: a node that is dead, frozen or cut off
+      # from all gives DynaringNodeDown instead.
+      - alert: DynaringLinkCut
+        expr: |
+          group by (job, namespace, cluster, cluster_id, from, member) (
+            (dynaring_member_up == 0 and on (cluster_id, member) dynaring_member_up == 1)
+            * ignoring (member, from) group_left (from) group without (member, version) (
+              label_replace(dynaring_node_info and on (cluster_id, member) dynaring_member_up == 1, "from", "$1", "member", "(.*)")
+            )
+          )
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The link from {{ $labels.from }} to {{ $labels.member }} in {{ $labels.job }} is cut.
+          description: Both nodes are running, and others reach them. Check the firewalls and routes between them, and stop no node meanwhile.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-link-is-cut
+
       # No witness is left. A cluster gives no alert if it was taken out of the scrape configuration,
       # or a new one was founded at its addresses.
       - alert: DynaringClusterDown

@@ -54,6 +54,85 @@ tests:
         eval_time: 15m
         exp_samples: []
 
+  - name: a cut link gives an alert for each direction, and no node is down
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{job="db",instance="a1-1",cluster_id="a1",member="n1"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-1",cluster_id="a1",member="n2"}', values: 1 0x20}
+      - {series: 'dynaring_member_up{job="db",instance="a1-1",cluster_id="a1",member="n3"}', values: 1x21}
+      - {series: 'dynaring_node_info{job="db",instance="a1-2",cluster_id="a1",member="n2"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-2",cluster_id="a1",member="n1"}', values: 1 0x20}
+      - {series: 'dynaring_member_up{job="db",instance="a1-2",cluster_id="a1",member="n3"}', values: 1x21}
+      - {series: 'dynaring_node_info{job="db",instance="a1-3",cluster_id="a1",member="n3"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-3",cluster_id="a1",member="n1"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-3",cluster_id="a1",member="n2"}', values: 1x21}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="DynaringLinkCut",cluster_id="a1",member="n1"}', value: 1}
+          - {labels: '{alertname="DynaringLinkCut",cluster_id="a1",member="n2"}', value: 1}
+
+  - name: a link that is cut one way gives one alert, which names both ends
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{job="db",instance="a1-1",cluster_id="a1",member="n1"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-1",cluster_id="a1",member="n2"}', values: 1 0x20}
+      - {series: 'dynaring_member_up{job="db",instance="a1-1",cluster_id="a1",member="n3"}', values: 1x21}
+      - {series: 'dynaring_node_info{job="db",instance="a1-2",cluster_id="a1",member="n2"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-2",cluster_id="a1",member="n1"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-2",cluster_id="a1",member="n3"}', values: 1x21}
+      - {series: 'dynaring_node_info{job="db",instance="a1-3",cluster_id="a1",member="n3"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-3",cluster_id="a1",member="n1"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-3",cluster_id="a1",member="n2"}', values: 1x21}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: DynaringLinkCut
+        exp_alerts:
+          - exp_labels: {severity: critical, job: db, cluster_id: a1, from: n1, member: n2}
+            exp_annotations:
+              summary: The link from n1 to n2 in db is cut.
+              description: Both nodes are running, and others reach them. Check the firewalls and routes between them, and stop no node meanwhile.
+              runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-link-is-cut
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="DynaringLinkCut",cluster_id="a1",member="n2"}', value: 1}
+
+  - name: a node that only Prometheus reaches is down, and no cut link
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{job="db",instance="a1-1",cluster_id="a1",member="n1"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-1",cluster_id="a1",member="n2"}', values: 1 0x20}
+      - {series: 'dynaring_member_up{job="db",instance="a1-1",cluster_id="a1",member="n3"}', values: 1x21}
+      - {series: 'dynaring_node_info{job="db",instance="a1-2",cluster_id="a1",member="n2"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-2",cluster_id="a1",member="n1"}', values: 1 0x20}
+      - {series: 'dynaring_member_up{job="db",instance="a1-2",cluster_id="a1",member="n3"}', values: 1 0x20}
+      - {series: 'dynaring_node_info{job="db",instance="a1-3",cluster_id="a1",member="n3"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-3",cluster_id="a1",member="n1"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-3",cluster_id="a1",member="n2"}', values: 1 0x20}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="DynaringNodeDown",cluster_id="a1",member="n2"}', value: 1}
+
+  - name: a member that is late to reconnect gives no alert
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{job="db",instance="a1-1",cluster_id="a1",member="n1"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-1",cluster_id="a1",member="n2"}', values: 1 0x3 1x16}
+      - {series: 'dynaring_member_up{job="db",instance="a1-1",cluster_id="a1",member="n3"}', values: 1x21}
+      - {series: 'dynaring_node_info{job="db",instance="a1-2",cluster_id="a1",member="n2"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-2",cluster_id="a1",member="n1"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-2",cluster_id="a1",member="n3"}', values: 1x21}
+      - {series: 'dynaring_node_info{job="db",instance="a1-3",cluster_id="a1",member="n3"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-3",cluster_id="a1",member="n1"}', values: 1x21}
+      - {series: 'dynaring_member_up{job="db",instance="a1-3",cluster_id="a1",member="n2"}', values: 1x21}
+    promql_expr_test:
+      - {expr: *ever, eval_time: 20m, exp_samples: []}
+
   - name: no alert while nodes wait to found a cluster, nor for one that makes no backups
     interval: 1m
     input_series:

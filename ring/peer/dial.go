@@ -194,6 +194,7 @@ func (n *outbound) disconnected(l *link) {
 	defer n.mu.Unlock()
 	n.mu.left = l.leaving.Load()
 	n.publishPresence()
+	n.endedAt.Store(l.now())
 	n.link.Store(nil)
 	n.mu.timeouts += last.Timeouts
 }

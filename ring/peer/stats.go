@@ -22,6 +22,7 @@ type Stats struct {
 	Version   Version       // that both ends speak; 0 while not connected
 	Suspect   bool          // connected, but not Up
 	For       time.Duration // connected for so long
+	Quiet     time.Duration // connected, and nothing has arrived for so long
 	Plain     bool          // connected without TLS
 
 	// UpgradeError: dialled and Plain, although both nodes have certificates. It says why.
@@ -53,6 +54,8 @@ type Stats struct {
 	EverConnected bool
 	// Known: dialled, and for how long it has been a peer at that address.
 	Known time.Duration
+	// Unconnected: dialled, and for how long there has been no connection.
+	Unconnected time.Duration
 
 	// Latency: dialled, and the moving average of the reply times on both classes, timeouts included.
 	Latency time.Duration
@@ -104,6 +107,9 @@ func (p *Peers) Unconnected() (all []Stats) {
 func (p *Peers) describeDialled(r *remote, class Class) Stats {
 	s := Stats{Name: r.name, Addr: r.addr, Class: class, Known: time.Duration(p.now() - r.since)}
 	r.conns[class].describe(&s)
+	if !s.Connected {
+		s.Unconnected = time.Duration(p.now() - max(r.since, r.conns[class].endedAt.Load()))
+	}
 	a := r.latency.overall()
 	s.Latency, s.LateAfter = time.Duration(a.mean), a.late()
 	return s
@@ -176,6 +182,7 @@ func (l *link) describe(s *Stats) {
 		s.UpgradeError, _ = l.upgrade.refusal.Load().(string)
 	}
 	s.For = time.Duration(l.now() - l.since)
+	s.Quiet = time.Duration(l.now() - l.lastHeard.Load())
 	s.FramesIn, s.BytesIn = l.framesIn.Load(), l.bytesIn.Load()
 	l.mu.Lock()
 	defer l.mu.Unlock()

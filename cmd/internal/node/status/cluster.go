@@ -37,7 +37,7 @@ func (r *Reporter) Cluster(ctx context.Context, user *acl.User) (any, error) {
 		VersionsRead: divergence(found), Incompatible: incompatibilities(found),
 		Backup: backups.Summary(), BackupProblems: backups.Problems(), Sites: r.describeSites(v, everyone),
 		Stalls: stallsOf(everyone), Newcomers: newcomersOf(everyone), BlockedUDP: blockedUDP(everyone), NoPassword: lackingPassword(everyone),
-		Siblings: siblingsOf(everyone, user), Upgrade: upgrade.DescribeProgress(v, r.Mesh.Self),
+		Siblings: siblingsOf(everyone, user), Upgrade: upgrade.DescribeProgress(v, r.Mesh.Self), CutLinks: cutLinks(found),
 	}
 	if cfg.Placement != ring.PlacementEqual {
 		s.Tokens = cfg.Tokens
@@ -165,7 +165,7 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 	out.Hints, out.HintBytes, out.OldestHint = s.HintTotals()
 	if s.Condition == "" {
 		out.SoleSlots = v.Ring.SlotsOnlyOn(m.Name, r.W)
-		out.OneWay = r.Mesh.Outliers.IsOneWay(m.Name)
+		out.OneWay = r.Mesh.Outliers.IsOneWay(m.Name) || slices.Contains(found[r.Mesh.Self].Links.Inbound, m.Name)
 	}
 	out.Silent, out.Failure = whyAbsent(m.Name, found)
 	for _, other := range slices.Sorted(maps.Keys(found)) {

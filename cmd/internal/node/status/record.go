@@ -34,6 +34,8 @@ type Record struct {
 	// Silent are the members that neither answer this node nor refuse its connections.
 	Silent []string `json:",omitempty"`
 
+	Links Links `json:",omitzero"`
+
 	// Unheard are the members of all sites whose UDP beacons do not arrive. Only those with SendsBeacons count.
 	Unheard      []string `json:",omitempty"`
 	SendsBeacons bool     `json:",omitempty"`

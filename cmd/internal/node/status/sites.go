@@ -83,7 +83,7 @@ func (r *Reporter) describeSites(v *gossip.View, everyone map[string]Record) (al
 
 // problemsOf returns what needs action among those members of another site that have answered.
 func (r *Reporter) problemsOf(v *gossip.View, site *ring.Ring, found map[string]Record) (problems []string) {
-	s := report.Status{N: site.Config().N}
+	s := report.Status{N: site.Config().N, CutLinks: cutLinks(found)}
 	for _, m := range site.Members() {
 		if _, answered := found[m.Name]; answered {
 			s.Members = append(s.Members, r.describe(v, &m, share{}, found))

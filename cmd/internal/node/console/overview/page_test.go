@@ -19,6 +19,7 @@ import (
 type fakeCluster struct {
 	members   []any
 	sites     []any
+	cutLinks  []any
 	ranges    []any
 	started   time.Time
 	forbidden bool
@@ -46,7 +47,7 @@ func (c *fakeCluster) Run(_ context.Context, _ uint8, args [][]byte) []byte {
 	switch uptime := time.Since(c.started).Milliseconds(); string(args[1]) {
 	case "STATUS":
 		c.asked.Add(1)
-		reply = proto.Map{"self", "n1", "n", 3, "r", 2, "w", 2, "members", c.members, "sites", c.sites}
+		reply = proto.Map{"self", "n1", "n", 3, "r", 2, "w", 2, "members", c.members, "sites", c.sites, "cut-links", c.cutLinks}
 	case "TRAFFIC":
 		reply = proto.Map{"unanswered", c.silent, "bounds", []any{2000}, "nodes", []any{
 			proto.Map{"name", "n1", "started", 1, "uptime", uptime, "commands", uptime, "buckets", []any{uptime, 0}},
@@ -103,6 +104,21 @@ func TestThePageSaysInWordsWhatThePictureShows(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestCutLinkIsNamedAtBothEnds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		seenBy := []any{[]string{"n1", "down"}, []string{"n3", "up"}}
+		c := newFakeCluster(3, map[string]proto.Map{"n2": {"state", "down", "condition", nil, "seen-by", seenBy}})
+		c.cutLinks = []any{proto.Map{"from", "n1", "to", "n2"}}
+		html := render(t, Pages()[0], c)
+		for _, want := range []string{"<strong>the link between n1 and n2 is cut</strong>", ">cut from n1</span>", ">cut from n2</span>"} {
+			if !strings.Contains(html, want) {
+				t.Errorf("%q is missing from\n%s", want, html)
+			}
+		}
+	})
 }
 
 func TestSitesHaveATable(t *testing.T) {

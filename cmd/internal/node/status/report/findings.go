@@ -33,6 +33,7 @@ func (s Status) Findings() Findings {
 	}
 	down, missed := s.down()
 	s.addAbsent(missed, &out)
+	s.addCutLinks(&out)
 	out = append(out, s.LackOfRoom()...) // before the full disks, which it explains
 	for _, m := range s.Members {
 		s.addCondition(m, &out)
@@ -209,9 +210,7 @@ func (s Status) addCondition(m Member, out *Findings) {
 	if isNewlySilent(m) {
 		out.wait("%s has not answered just now, and may be frozen or overloaded", name).advise("ask again")
 	}
-	if blind := s.unreachableFrom(m); len(blind) > 0 {
-		out.do("%s does not answer %s, though both are up", name, strings.Join(blind, ", ")).advise("if that lasts, look at the network between them")
-	}
+	s.addUnreached(m, out)
 }
 
 // addDeparture adds a member that is being replaced, or is leaving.

@@ -93,6 +93,8 @@ func TestFindings(t *testing.T) {
 		"two gone": {threeMembers(t, "n2", "state", "down", "n2", "leaving", "yes", "n2", "condition", nil, "n2", "seen-by", unseen, "n3", "state", "down", "n3", "leaving", "yes", "n3", "condition", nil, "n3", "seen-by", []any{[]any{"n1", "down"}}, "n1", "coming", int64(64)), ActionNeeded,
 			"To do: n2, n3 are leaving, and are down: what only they have cannot be taken over", []string{"n1 takes over 64 slots: 0%"}},
 		"cut": {threeMembers(t, "n2", "state", "down", "n2", "seen-by", []any{[]any{"n1", "down"}, []any{"n3", "up"}}), ActionNeeded, "To do: n2 does not answer n1, though", nil},
+		"lost by one so far": {threeMembers(t, "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", seenBy("n1", "down", "n3", "up")),
+			ActionNeeded, "To do: n2 does not answer n1, though others see it up: it may have just failed", nil},
 		"two are full": {threeMembers(t, "n2", "condition", "disk-full", "n2", "reason", "full", "n3", "condition", "disk-full", "n3", "reason", "full"),
 			ActionNeeded, "Outage: n2 cannot serve every key: full", []string{"n3 cannot serve every key: full"}},
 		"full": {threeMembers(t, "n2", "condition", "disk-full", "n2", "reason", "free some space"), ActionNeeded, "To do: n2 cannot serve every key: free some space", nil},

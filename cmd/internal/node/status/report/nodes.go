@@ -48,11 +48,14 @@ func (s Status) Nodes() []Node {
 		nodes[i] = Node{
 			Name: m.Name, Zone: m.Zone, Version: m.Version,
 			Addr:  cmp.Or(m.Addr, m.TLSAddr),
-			State: stateOf(m), Down: IsDown(m),
+			State: stateOf(m), Down: IsDown(m) && !m.OneWay,
 			Slots: m.Slots, Incoming: m.Incoming,
 			HintsHeld: m.Hints, HintsWaiting: waiting[m.Name],
 			DiskBytes: m.DiskBytes, DiskFree: m.DiskFree,
 			Data: max(m.Data, 0), MaxData: max(m.MaxData, 0),
+		}
+		if others := s.cutFrom(m.Name); len(others) > 0 && (nodes[i].State == "up" || nodes[i].State == "unreachable") {
+			nodes[i].State = cutState(others)
 		}
 		if IsDown(m) {
 			nodes[i].Behind = m.Behind.Round(time.Second)
@@ -79,7 +82,7 @@ var conditionStates = map[string]string{
 // stateOf returns the fact about a member that matters most, in a word or two.
 func stateOf(m Member) string {
 	switch condition := conditionStates[m.Condition]; {
-	case IsDown(m):
+	case IsDown(m) && !m.OneWay:
 		return "down"
 	case condition != "":
 		return condition
@@ -92,6 +95,14 @@ func stateOf(m Member) string {
 		}
 	}
 	return "unreachable"
+}
+
+// cutState returns the state of a member whose links to some others are cut.
+func cutState(others []string) string {
+	if len(others) == 1 {
+		return "cut from " + others[0]
+	}
+	return "cut from " + Plural(len(others), "node")
 }
 
 // activityOf returns the state of a member that is up.

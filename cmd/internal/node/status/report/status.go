@@ -41,6 +41,8 @@ type Status struct {
 	// Upgrade says which members of all sites hold an upgrade, and how to finish it. That is no problem, and so no finding.
 	Upgrade string `reply:"upgrade,omitzero"`
 
+	CutLinks []CutLink `reply:"cut-links,omitzero"` // in the own site, sorted
+
 	// Connection holds the flags by which a suggested command reaches the cluster, each after a
 	// space, as in " -a 10.0.0.1:6379". The caller sets it.
 	Connection string
