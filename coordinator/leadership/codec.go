@@ -1,0 +1,112 @@
+package leadership
+
+import (
+	"encoding/binary"
+
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/codec"
+)
+
+// The encoding of peer.KindLeadership. Numbers without a size are varints.
+//
+//	stamp    start 8, term, revoked
+//	slots    n, n × slot 2
+//	terms    n, n × (node as bytes, term)
+//	message  kind 1, stamp, slots, since, subject as bytes, of, n, n × absent node as bytes, revocations as terms
+//	answer   ok 1, reaches 1, has led 1, stamp, slots, handovers, revocations as terms, rivals as terms
+
+// AppendStamp appends the encoding of a Stamp.
+func AppendStamp(dst []byte, s Stamp) []byte {
+	dst = binary.LittleEndian.AppendUint64(dst, s.Start)
+	dst = binary.AppendUvarint(dst, uint64(s.Term))
+	return binary.AppendUvarint(dst, uint64(s.Revoked))
+}
+
+// ReadStamp reads what AppendStamp has written.
+func ReadStamp(r *codec.Reader) Stamp {
+	return Stamp{Start: r.Uint64(), Term: Term(r.Uint()), Revoked: Term(r.Uint())}
+}
+
+// Encode returns the encoding of the message.
+func (m Message) Encode() []byte {
+	b := AppendStamp([]byte{byte(m.Kind)}, m.Stamp)
+	b = AppendSlots(b, m.Slots)
+	b = binary.AppendVarint(b, m.Since)
+	b = codec.AppendBytes(b, m.Subject)
+	b = binary.AppendUvarint(b, uint64(m.Of))
+	b = binary.AppendUvarint(b, uint64(len(m.Absent)))
+	for _, node := range m.Absent {
+		b = codec.AppendBytes(b, node)
+	}
+	return appendTerms(b, m.Revocations)
+}
+
+// DecodeMessage reads a Message, which does not alias b.
+func DecodeMessage(b []byte) (m Message, ok bool) {
+	r := codec.Read(b)
+	m.Kind, m.Stamp, m.Slots = Kind(r.Byte()), ReadStamp(&r), SlotsOf(ReadSlots(&r))
+	m.Since, m.Subject, m.Of = r.Int(), string(r.Bytes()), Term(r.Uint())
+	for range r.Count(1) {
+		m.Absent = append(m.Absent, string(r.Bytes()))
+	}
+	m.Revocations = readTerms(&r)
+	return m, r.Done() && m.Kind < numKinds
+}
+
+// Encode returns the encoding of the answer.
+func (a Answer) Encode() []byte {
+	b := AppendStamp([]byte{flag(a.OK), flag(a.Reaches), flag(a.HasLed)}, a.Stamp)
+	b = AppendSlots(b, a.Slots)
+	b = binary.AppendUvarint(b, a.Handovers)
+	return appendTerms(appendTerms(b, a.Revocations), a.Rivals)
+}
+
+// DecodeAnswer reads an Answer, which does not alias b.
+func DecodeAnswer(b []byte) (a Answer, ok bool) {
+	r := codec.Read(b)
+	a.OK, a.Reaches, a.HasLed = r.Byte() != 0, r.Byte() != 0, r.Byte() != 0
+	a.Stamp, a.Slots, a.Handovers = ReadStamp(&r), SlotsOf(ReadSlots(&r)), r.Uint()
+	a.Revocations, a.Rivals = readTerms(&r), readTerms(&r)
+	return a, r.Done()
+}
+
+func flag(set bool) byte {
+	if set {
+		return 1
+	}
+	return 0
+}
+
+// AppendSlots appends the encoding of a list of slots.
+func AppendSlots(dst []byte, slots []uint16) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(slots)))
+	for _, slot := range slots {
+		dst = binary.LittleEndian.AppendUint16(dst, slot)
+	}
+	return dst
+}
+
+// ReadSlots reads what AppendSlots has written.
+func ReadSlots(r *codec.Reader) []uint16 {
+	slots := make([]uint16, r.Count(2))
+	for i := range slots {
+		slots[i] = r.Uint16()
+		r.Check(slots[i] < ring.Slots)
+	}
+	return slots
+}
+
+func appendTerms(dst []byte, terms []NodeTerm) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(terms)))
+	for _, t := range terms {
+		dst = binary.AppendUvarint(codec.AppendBytes(dst, t.Node), uint64(t.Term))
+	}
+	return dst
+}
+
+func readTerms(r *codec.Reader) (terms []NodeTerm) {
+	for range r.Count(2) {
+		terms = append(terms, NodeTerm{string(r.Bytes()), Term(r.Uint())})
+	}
+	return terms
+}

@@ -1,0 +1,61 @@
+// Package leadership decides which node leads a slot, and fences a leader that was replaced. Its promise is mutual
+// exclusion beside one failing node or link: of two acknowledged updates of a key, one has seen the other.
+//
+// [Machine.Step] takes an [Event] and returns [Action]s. It has no lock, clock or goroutine, so the transcripts in
+// testdata and the model run the very code that a node runs. Package driver carries the actions out.
+//
+//	claim.go     a node requests slots from its rivals
+//	grant.go     a rival grants them
+//	rivals.go    who the rivals are
+//	witness.go   what a node does about a peer that does not answer
+//	terms.go     terms, and their revocation
+//	takeover.go  what comes before a node leads in another's place
+//	confirm.go   what becomes of an update whose term was revoked
+//	round.go     one message to several nodes, which all of the above use
+//
+// # While all nodes answer
+//
+// Each node routes a slot's commands by its own view, and views can differ. So a node first requests the slot from its
+// rivals, the other nodes that may lead it. A rival grants the slot once its own updates are over, and the older of two
+// claims wins (Ricart and Agrawala, 1981). The node then leads without further messages, until a rival requests the slot.
+// Each update reads a quorum of the slot's owners, and is acknowledged once a quorum stores its copies.
+//
+// # When a node does not answer
+//
+// A node does all its work in a term, which is a number that belongs to the node and not to a slot.
+//
+//  1. A node skips a peer only if a witness, which is any third member, cannot reach that peer either. The peer is then
+//     absent. If a witness reaches the peer, only a link has failed, and the witness relays the node's messages.
+//  2. In the quorums of an update, a fallback counts only in place of owners that are absent, or that refuse.
+//  3. Work belongs to the term in which it began. A node ends its term, and so gives up its slots, when it hears that the
+//     term is revoked.
+//  4. Before a node leads in place of an absent rival, it runs a takeover: all other members revoke the rival's terms,
+//     finish their commits, and recover their commit records.
+//  5. A member stores a copy first, and then answers with what it has revoked. An update succeeds if a quorum has stored it
+//     before the revocation of its term, or if no rival has updated its slot. Otherwise it is uncertain.
+//  6. A member refuses a commit record of a revoked term, and a coordinator is never the first to store its own record. A
+//     transaction whose record all have refused runs again. A commit without a record follows rule 5.
+//  7. A coordinator commits only if it has revoked none of the terms in which the leaders have granted its locks.
+//  8. A leader that ends a lock without knowing the transaction's outcome ends its term, and a takeover comes before
+//     anybody leads its slots again.
+//  9. So does a takeover after a restart, which loses all locks.
+//
+// Package quorum applies rules 2 and 5 to each update, and package txn rules 6 and 7. They ask [Terms].
+//
+// # Why a woken leader cannot give out a job
+//
+// A pops a job, and is paused before it has sent the copies. B and its witness C both miss A, so both revoke A's term.
+// Only then does B read the queue, and give the job out. A wakes, and needs another owner for its quorum. That owner's
+// answer says that the term is revoked, and B says that it has updated the slot. So A's client gets UNCERTAIN, and no job.
+// Had the copy arrived before the revocation, A's client would get the job, and B's quorum read would see that it is gone.
+//
+// Timeouts only decide when a node turns to the witnesses. A wrong suspicion costs time, and no safety.
+//
+// # What stays possible
+//
+// Any two nodes are witnesses for each other, so both sides of a partition lead. Terms are not stored, so a member that
+// restarts beside a fault knows of a revocation only once it has reached another member that does. And an uncertain update
+// has no undo.
+//
+// The package must never do I/O, block, or read a clock.
+package leadership

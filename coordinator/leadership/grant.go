@@ -1,0 +1,95 @@
+package leadership
+
+import (
+	"cmp"
+	"slices"
+)
+
+// request is a peer's message that has no reply yet.
+type request struct {
+	Received
+	draining bool // it requests slots, and waits for their updates to end
+}
+
+func (m *Machine) findRequest(id ID) *request {
+	for _, r := range m.requests {
+		if r.ID == id {
+			return r
+		}
+	}
+	return nil
+}
+
+func (m *Machine) reply(r *request, a Answer) {
+	m.requests = slices.DeleteFunc(m.requests, func(other *request) bool { return other == r })
+	a.Stamp = m.terms.StampFor(r.From)
+	switch r.Kind {
+	case KindBarrier:
+		a.Revocations = m.terms.allRevoked()
+	case KindRequest, KindConfirm:
+		a.Rivals = m.rivals.withTerms(r.Slots)
+	}
+	m.emit(Reply{r.ID, a})
+}
+
+// drainRequests begins to give up the slots of each request, unless this node has an older claim to one of them.
+func (m *Machine) drainRequests() {
+	for _, r := range slices.Clone(m.requests) {
+		switch {
+		case r.Kind != KindRequest && r.Kind != KindRecall:
+		case r.Term != 0 && m.terms.IsRevoked(r.From, r.Term): // the reply's Stamp ends that term
+			m.reply(r, Answer{})
+		case !r.draining && !m.hasOlderClaim(r):
+			r.draining = true
+			m.emit(Drain{r.ID, r.Slots})
+		}
+	}
+}
+
+func (m *Machine) hasOlderClaim(than *request) bool {
+	return slices.ContainsFunc(m.rounds, func(r *round) bool {
+		isOlder := cmp.Or(cmp.Compare(r.Since, than.Since), cmp.Compare(m.self, than.From)) < 0
+		return r.Kind == KindRequest && !r.void && isOlder && r.Slots.overlaps(than.Slots)
+	})
+}
+
+func (m *Machine) isDraining(slots Slots) bool {
+	return slices.ContainsFunc(m.requests, func(r *request) bool { return r.draining && r.Slots.overlaps(slots) })
+}
+
+// Drained says that the slots of a [Drain] have no update under way. The node then grants them.
+type Drained struct {
+	ID     ID
+	HasLed bool // this node may ever have led one of the slots
+	// Committed says that one has had a two-phase commit since it was last drained. The coordinator may still be
+	// sending the other owners their copies.
+	Committed bool
+}
+
+func (e Drained) apply(m *Machine) {
+	if e.Committed {
+		m.takeovers.handovers++
+	}
+	r := m.findRequest(e.ID)
+	if r == nil {
+		return
+	}
+	for _, own := range m.rounds {
+		own.void = own.void || own.isClaim() && own.Slots.overlaps(r.Slots)
+	}
+	if r.Kind == KindRequest {
+		m.rivals.addOutsider(r.From, r.Slots)
+		m.noteGrant(r.From, r.Term)
+	}
+	m.reply(r, Answer{OK: true, HasLed: e.HasLed, Handovers: m.takeovers.handovers})
+}
+
+// Expired says that a request for slots has waited long enough. It is refused: where nodes disagree on the leaders, two
+// transactions could otherwise deadlock.
+type Expired struct{ ID ID }
+
+func (e Expired) apply(m *Machine) {
+	if r := m.findRequest(e.ID); r != nil {
+		m.reply(r, Answer{})
+	}
+}

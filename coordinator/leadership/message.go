@@ -1,0 +1,47 @@
+package leadership
+
+// Kind says what a Message asks for.
+type Kind uint8
+
+// The kinds, in the order of their codes on the wire.
+const (
+	KindRequest Kind = iota // grant the Slots
+	KindRecall              // give up the Slots
+	KindWitness             // call the Subject
+	KindBarrier             // revoke terms, and finish the commits under way
+	KindRecover             // recover the commit records
+	KindConfirm             // name the Slots that were updated since the sender's term Of was revoked
+	numKinds
+)
+
+func (k Kind) String() string {
+	return [...]string{"Request", "Recall", "Witness", "Barrier", "Recover", "Confirm"}[k]
+}
+
+// Message is a request to another Machine.
+type Message struct {
+	Kind Kind
+	Stamp
+	Slots   Slots
+	Since   int64 // as in [Acquire] and [Confirm]
+	Subject string
+	Of      Term
+
+	// Of a barrier.
+	Absent      []string
+	Revocations []NodeTerm
+}
+
+// Answer is the reply to a Message.
+type Answer struct {
+	OK bool // else the node is busy
+	Stamp
+	Reaches     bool       // the witness has an answer from the Subject
+	Slots       Slots      // that are unfinished, or were updated
+	Revocations []NodeTerm // of a barrier
+	Rivals      []NodeTerm // of the Message's slots, each with the last term in which it was granted any
+
+	// Of a grant.
+	HasLed    bool
+	Handovers uint64
+}
