@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/dynaring/dynaring/coordinator/leadership"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
@@ -29,11 +30,14 @@ func (agreeable) ContactEpoch() int64              { return 0 }
 func (agreeable) Presence(string) peer.Presence    { return peer.Running }
 func (agreeable) Speaks(string, peer.Version) bool { return true }
 func (a agreeable) Call(_ string, _ peer.Class, kind uint8, _ []byte, _ time.Time, done func(peer.Reply)) {
-	if kind == peer.KindRead {
+	switch kind {
+	case peer.KindRead:
 		done(peer.Reply{Body: a.same})
-		return
+	case peer.KindLeadership:
+		done(peer.Reply{Body: leadership.Answer{OK: true}.Encode()})
+	default:
+		done(peer.Reply{})
 	}
-	done(peer.Reply{})
 }
 
 // benchBatch is how many commands one pipeline brings.

@@ -57,7 +57,7 @@ func TestBusyLeaderIsNotSkipped(t *testing.T) {
 			do := r.client()
 			do(leader, "RPUSH l a b")
 			rival.setView(route.View{Ring: rival.View().Ring, Alive: map[string]bool{rival.name: true}})
-			r.setFate(only(leader.name, peer.KindTxn, f))
+			r.setFate(only(leader.name, peer.KindLeadership, f))
 			const busyFor = 1200 * time.Millisecond
 			time.AfterFunc(busyFor, func() { r.setFate(nil) })
 			began := time.Now()
@@ -68,14 +68,14 @@ func TestBusyLeaderIsNotSkipped(t *testing.T) {
 	}
 }
 
-// A frozen rival is waited for once, and not again for each slot. It is still told of each.
+// A frozen rival is waited for once, and not again for each slot. It is told that its term is revoked.
 func TestFrozenRivalDelaysOneSlot(t *testing.T) {
 	t.Parallel()
 	bubble(t, 3, Options{}, func(r *rig) {
 		const keys = 50
 		do, told := r.client(), 0
 		r.setFate(func(_, to string, kind uint8) fate {
-			if r.suspected = "n3"; to == "n3" && kind == peer.KindTxn {
+			if r.suspected = "n3"; to == "n3" && kind == peer.KindLeadership {
 				told++
 			}
 			return fate{loseRequest: to == "n3"}
@@ -88,8 +88,8 @@ func TestFrozenRivalDelaysOneSlot(t *testing.T) {
 			}
 		}
 		r.setFate(nil)
-		if took := time.Since(began); took >= keys*route.PollInterval || told < keys {
-			t.Errorf("%d increments took %v, and the rival was told of %d", keys, took, told)
+		if took := time.Since(began); took >= keys*route.PollInterval || told == 0 {
+			t.Errorf("%d increments took %v, and the rival was sent %d messages", keys, took, told)
 		}
 	})
 }

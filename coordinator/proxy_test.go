@@ -53,7 +53,7 @@ func TestOriginProxiesBetweenOwners(t *testing.T) {
 					r.cuts = map[[2]string]bool{}
 					r.setFate(func(from, to string, kind uint8) fate {
 						way := [2]string{from, to}
-						r.cuts[way] = r.cuts[way] || cuts[way] && kind == peer.KindTxn
+						r.cuts[way] = r.cuts[way] || cuts[way] && kind == peer.KindLeadership
 						return fate{loseRequest: cuts[way]}
 					})
 				}
@@ -183,7 +183,7 @@ func TestSlowProxy(t *testing.T) {
 	})
 }
 
-// A node proxies only reads and cells, to nodes that it reaches, and nothing that has become
+// For an asker without terms, a node proxies only reads and cells, to nodes that it reaches, and nothing that has become
 // too old.
 func TestProxyRefuses(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
@@ -191,7 +191,7 @@ func TestProxyRefuses(t *testing.T) {
 		ask := func(to string, kind uint8, age time.Duration) peer.Code {
 			answered := make(chan peer.Reply, 1)
 			asker := capture{link{r, "n2"}, func(body []byte) {
-				n.ServeProxy(body, hlc.TimestampAt(time.Now().Add(-age).UnixMilli()), answer(func(rep peer.Reply) { answered <- rep }))
+				n.ServeProxy("", body, hlc.TimestampAt(time.Now().Add(-age).UnixMilli()), answer(func(rep peer.Reply) { answered <- rep }))
 			}}
 			route.New(route.Options{}, nil, asker, n).CallProxied("n1", to, kind, wire.AppendApply(nil, nil), time.Now().Add(time.Second), nil)
 			return peer.CodeOf((<-answered).Err)
@@ -205,16 +205,17 @@ func TestProxyRefuses(t *testing.T) {
 		}{
 			{"n3", peer.KindApply, 0, 0},
 			{"n3", peer.KindApply, 900 * time.Millisecond, 0},
-			{"n3", peer.KindApply, time.Second, peer.CodeNoAnswer},
-			{"n3", peer.KindExec, 0, peer.CodeMalformed},
-			{"n1", peer.KindApply, 0, peer.CodeNoAnswer},
+			{"n3", peer.KindApply, time.Second, peer.CodeStale},
+			{"n3", peer.KindExec, 0, peer.CodeNotRelayed},
+			{"n3", peer.KindUsers, 0, peer.CodeMalformed},
+			{"n1", peer.KindApply, 0, peer.CodeNotRelayed},
 		} {
 			if got := ask(test.to, test.kind, test.age); got != test.want {
 				t.Errorf("%+v: %d", test, got)
 			}
 		}
 		r.setDown("n3", true)
-		if got := ask("n3", peer.KindApply, 0); got != peer.CodeNoAnswer {
+		if got := ask("n3", peer.KindApply, 0); got != peer.CodeNotRelayed {
 			t.Errorf("out of reach: %d", got)
 		}
 	})

@@ -16,6 +16,10 @@ type Stats struct {
 	TxnAttempts uint64 // attempts of two-phase commits, scripts included
 	TxnCommits  uint64 // of those, the committed ones
 
+	Takeovers    uint64 // how often this node has set out to lead in place of an absent one
+	RevokedTerms uint64 // how often it has had the members revoke another node's term
+	Unordered    uint64 // keys that were read or written without the leadership that they ask for
+
 	Stragglers    uint64 // acknowledgements of writes that came after the reply
 	Missed        uint64 // copies that neither their owner nor a fallback is known to have stored
 	HintsSent     uint64 // batches of cells sent to fallbacks
@@ -47,6 +51,9 @@ func (c *Coordinator) Stats() Stats {
 		Hedges:         q.Hedges.Load() + f.Hedges.Load(),
 		TxnAttempts:    c.Attempts.Load(),
 		TxnCommits:     c.Commits.Load(),
+		Takeovers:      c.Leadership.Counters.Takeovers.Load(),
+		RevokedTerms:   c.Leadership.Counters.RevokedTerms.Load(),
+		Unordered:      q.Unordered.Load(),
 		Degraded:       c.DegradedPeers(),
 		TimesDegraded:  r.TimesDegraded.Load(),
 		Stragglers:     q.Stragglers.Load(),

@@ -40,7 +40,7 @@ func (r *rig) crash(n *node) (restart func()) {
 		r.setDown(n.name, false)
 		for _, other := range r.names {
 			r.cut(other, n.name, false)
-			r.nodes[other].PeerConnected(n.name)
+			r.nodes[other].Leadership.PeerConnected(n.name)
 		}
 		n.Recover()
 	}
@@ -220,7 +220,7 @@ func TestTakeoverWaitsForCommits(t *testing.T) {
 		leader, second, third := r.ownersOf("{t}")
 		first, next := r.watcher(third).read("{t}a", "{t}b"), r.watcher(second).read("{t}a", "{t}c")
 		r.setFate(func(from, _ string, kind uint8) fate {
-			if from == third.name && kind != peer.KindTxn {
+			if from == third.name && kind != peer.KindTxn && kind != peer.KindLeadership {
 				return fate{delay: 100 * time.Millisecond}
 			}
 			return fate{}

@@ -17,8 +17,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/leadership"
 	"github.com/dynaring/dynaring/coordinator/txn"
-	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 )
@@ -31,7 +31,7 @@ import (
 //	  quiet            the messages are not printed
 //	watch NODE KEY     the client watches a key for its next multi
 //	crash NODE         the node's process ends
-//	wait DURATION      time passes
+//	wait DURATION      time passes; the periodic questions to witnesses are not printed
 //	owners KEY...      prints each key's slot and owners, the leader first
 //	state KEY...       prints each live node's values, locks and commit records
 //
@@ -109,7 +109,7 @@ func (tr *tracer) runDirective(t *testing.T, d *datadriven.TestData) string {
 		d.Fatalf(t, "unknown directive %s", d.Cmd)
 	}
 	time.Sleep(30 * time.Millisecond) // the messages that follow a reply are answered
-	if trace := tr.takeTrace(began); !d.HasArg("quiet") {
+	if trace := tr.takeTrace(began, d.Cmd == "wait"); !d.HasArg("quiet") {
 		return trace
 	}
 	return ""
@@ -194,9 +194,10 @@ func (tr *tracer) recordCall(from, to string, kind uint8, body []byte, done func
 }
 
 // takeTrace prints and forgets the events. Those of one instant are concurrent, and are sorted by their text.
-func (tr *tracer) takeTrace(began time.Time) string {
+func (tr *tracer) takeTrace(began time.Time, idle bool) string {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
+	tr.events = slices.DeleteFunc(tr.events, func(e *traceEvent) bool { return idle && strings.HasPrefix(e.what, "Witness") })
 	slices.SortFunc(tr.events, func(a, b *traceEvent) int {
 		return cmp.Or(a.at.Compare(b.at), cmp.Compare(a.who, b.who), cmp.Compare(a.what, b.what))
 	})
@@ -212,7 +213,7 @@ func (tr *tracer) takeTrace(began time.Time) string {
 
 // The names of package txn's messages and states, by their codes on the wire.
 var (
-	messageNames = []string{"Lock", "TryLock", "Continue", "Renew", "Commit", "Abort", "FindRecord", "Recover", 9: "Lead", "IsRunning", "Barrier"}
+	messageNames = []string{"Lock", "TryLock", "Continue", "Renew", "Commit", "Abort", "FindRecord", "Recover", 11: "Barrier"}
 	stateNames   = []string{"ok", "waiting", "conflict", "lost", "failed", "refused", "granted, never led", "granted", "elsewhere"}
 )
 
@@ -222,6 +223,11 @@ func describeRequest(kind uint8, body []byte) (string, func(answer []byte) strin
 	switch kind {
 	case peer.KindTxn:
 		return describeMessage(mustDecode(txn.DecodeMessage(body)))
+	case peer.KindLeadership:
+		return describeLeadership(body)
+	case peer.KindRecordInTerm:
+		record, _, _ := wire.CutRecordTerm(body)
+		return describeRequest(peer.KindCommitRecord, record)
 	case peer.KindApply:
 		cells, _, err := wire.DecodeApplyFor(body)
 		return "Apply " + describeCells(mustDecode(cells, err)), ok
@@ -241,9 +247,29 @@ func describeRequest(kind uint8, body []byte) (string, func(answer []byte) strin
 	return fmt.Sprint("kind ", kind), ok
 }
 
+func describeLeadership(body []byte) (string, func(answer []byte) string) {
+	m, _ := leadership.DecodeMessage(body)
+	request := strings.TrimSpace(fmt.Sprint(m.Kind, " ", m.Subject))
+	for _, slot := range m.Slots {
+		request += fmt.Sprint(" slot ", slot)
+	}
+	for _, r := range m.Revocations {
+		request += fmt.Sprintf(", revoke term %d of %s", r.Term, r.Node)
+	}
+	return request, func(answer []byte) string {
+		switch a, _ := leadership.DecodeAnswer(answer); {
+		case !a.OK:
+			return "busy"
+		case m.Kind == leadership.KindWitness && !a.Reaches:
+			return "not reached"
+		}
+		return "ok"
+	}
+}
+
 func describeMessage(m *txn.Message) (string, func(answer []byte) string) {
 	name := messageNames[m.Kind]
-	request := strings.TrimSpace(name + " " + m.Subject)
+	request := name
 	for _, slot := range m.Slots {
 		request += fmt.Sprint(" slot ", slot)
 	}
@@ -252,10 +278,7 @@ func describeMessage(m *txn.Message) (string, func(answer []byte) string) {
 	}
 	return request, func(answer []byte) string {
 		r := mustDecode(txn.DecodeResponse(answer, &m.Exec))
-		switch name {
-		case "IsRunning":
-			return fmt.Sprint(r.State == locktable.Waiting)
-		case "FindRecord":
+		if name == "FindRecord" {
 			return cmp.Or(describeCells(r.Writes), "none")
 		}
 		words := stateNames[r.State]

@@ -231,7 +231,9 @@ func TestSetDuringATransaction(t *testing.T) {
 func TestNoPartBeforeTheRecord(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		run := r.transactions()
-		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindCommitRecord} })
+		r.setFate(func(_, to string, kind uint8) fate { // only n2 gets the record, and nobody hears that
+			return fate{loseRequest: kind == peer.KindCommitRecord && to != "n2", loseReply: kind == peer.KindCommitRecord}
+		})
 		for _, c := range run(r.nodes["n1"], "SET a 1", "SET b 1", "SET c 1") {
 			if c.Failed() != txn.ErrUncertain {
 				t.Errorf("%s: %v %v", c.Name, c.Reply, c.Failed())
@@ -260,7 +262,7 @@ func TestFailingRecoveryIsLogged(t *testing.T) {
 		var log strings.Builder
 		bubble(t, 2, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}, func(r *rig) {
 			run := r.transactions()
-			r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == lost} })
+			r.setFate(func(_, _ string, kind uint8) fate { return fate{loseReply: kind == lost} })
 			for i := range 3 {
 				run(r.nodes["n1"], fmt.Sprintf("SET a%d 1", i), fmt.Sprintf("SET b%d 1", i), fmt.Sprintf("SET c%d 1", i))
 			}
@@ -276,7 +278,7 @@ func TestFailingRecoveryIsLogged(t *testing.T) {
 // not at all, and those that were acknowledged do.
 func TestTransactionsAmongFaults(t *testing.T) {
 	testenv.Medium(t)
-	kinds := []uint8{peer.KindTxn, peer.KindCommitRecord, peer.KindApply, peer.KindExec, peer.KindRead}
+	kinds := []uint8{peer.KindTxn, peer.KindLeadership, peer.KindCommitRecord, peer.KindApply, peer.KindExec, peer.KindRead}
 	for round := range 30 {
 		bubble(t, 3, Options{}, func(r *rig) {
 			run := r.transactions()

@@ -41,6 +41,8 @@ func (d direct) Call(to string, _ peer.Class, kind uint8, body []byte, _ time.Ti
 		n.Forwarder.ServeExec(d.from, body, stamp(), a)
 	case peer.KindTxn:
 		n.Participant.ServeTxn(d.from, body, false, a)
+	case peer.KindLeadership, peer.KindRecordInTerm:
+		n.serve(d.from, kind, body, a)
 	default:
 		if kind == peer.KindRead && wire.IsOrderedRead(body) {
 			n.replica.ServeOrderedRead(body, n.leader, a)

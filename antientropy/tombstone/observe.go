@@ -65,8 +65,8 @@ func (a *Auditor) Observe(name string, kind uint8, body []byte) {
 // mayCarryCells reports whether a kind of request, or its answer, can leave a copy of a key at a node.
 func mayCarryCells(kind uint8) bool {
 	switch kind {
-	case peer.KindApply, peer.KindHint, peer.KindCommitRecord, peer.KindShip, peer.KindShipChecked,
-		peer.KindRead, peer.KindFields, peer.KindRows, peer.KindProxy, peer.KindExec, peer.KindTxn:
+	case peer.KindApply, peer.KindHint, peer.KindCommitRecord, peer.KindRecordInTerm, peer.KindShip, peer.KindShipChecked,
+		peer.KindRead, peer.KindFields, peer.KindRows, peer.KindProxy, peer.KindRelayed, peer.KindExec, peer.KindTxn:
 		return true
 	}
 	return false

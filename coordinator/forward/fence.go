@@ -34,6 +34,7 @@ func (d *forwardDriver) setOrder(l *execLeg) {
 		l.fence = d.fw.replica.Timestamp() + hlc.TimestampAt((d.window + l.hedgeAt.Sub(l.Sent)).Milliseconds())
 	}
 	l.lastResort = d.fw.router.Status(l.Node).IsFailing()
+	l.relayed = d.fw.router.RelayTo(l.Node) != ""
 	d.x.Ordered, d.x.Fence = l.ordered, l.fence
 	d.x.Bypass = l.ordered && d.fw.router.AnyStatus(d.x.Unreachable, isSilent)
 }
@@ -46,10 +47,11 @@ func (d *forwardDriver) widenFence(l *execLeg) {
 	d.Deadline = d.AtLeast(d.fw.router.Timeout(), time.Now())
 }
 
-// isLost reports whether a frame's node has begun to fail, and is not worth waiting for.
+// isLost reports whether a frame's node or link has begun to fail, and is not worth waiting for.
 func (d *forwardDriver) isLost(l *execLeg) bool {
 	s := d.fw.router.Status(l.Node)
-	return !l.lastResort && s.IsFailing() && (!s.IsReachable() || time.Since(l.Sent) >= peer.SuspectAfter)
+	isCut := !l.relayed && d.fw.router.RelayTo(l.Node) != ""
+	return isCut || !l.lastResort && s.IsFailing() && (!s.IsReachable() || time.Since(l.Sent) >= peer.SuspectAfter)
 }
 
 // failOverWrites abandons the fenced frames that are lost, as soon as their fences have passed. Their late answers are

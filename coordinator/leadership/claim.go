@@ -43,7 +43,6 @@ func (m *Machine) claimGranted(r *round) {
 		m.completeClaim(r)
 		return
 	}
-	r.rivalLed = true
 	m.startTakeover()
 }
 
@@ -58,7 +57,7 @@ func (m *Machine) completeClaim(r *round) {
 		m.rivals.forgetOutsider(r.Subject)
 		return
 	}
-	m.emit(Open{r.caller, r.Slots, r.rivalLed || len(r.skipped) > 0})
+	m.emit(Open{r.caller, r.Slots, r.rivalLed || len(r.skipped) > 0 || m.takeovers.handovers > 0})
 }
 
 // Resign gives up all slots. The updates under way go on, and rivals wait for them.

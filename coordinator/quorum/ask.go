@@ -171,6 +171,9 @@ func (d *readDriver) collectAnswers(ctx context.Context) {
 		if l.Err != nil && route.MayBeOverload(l.Err) {
 			g.overloaded |= bit(l.pos)
 		}
+		if l.Err != nil && isRefusal(l.Err) {
+			g.refused |= bit(l.pos)
+		}
 		g.tally.recordAnswer(l.pos, l.Err == nil)
 		d.advance(l.group, now)
 	}

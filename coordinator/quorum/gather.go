@@ -15,6 +15,8 @@ type Round[T any] struct {
 	// Need is how many nodes have to answer without an error. Only that many are asked at first, and
 	// one more for each that fails. 0: all nodes are asked at once, and all are waited for.
 	Need int
+	// Spare is how many nodes are asked beyond Need from the start.
+	Spare int
 	// HedgeAfter: each time that no answer comes for so long, one more node is asked. 0: never.
 	HedgeAfter time.Duration
 	// Deadline ends the round; zero: only the context does.
@@ -35,7 +37,7 @@ type Round[T any] struct {
 // Gather runs a round, and returns how many nodes have answered without an error. It returns as soon as
 // r.Need have, or that has become impossible, or r.Answer stops it, or the time is over.
 func Gather[T any](ctx context.Context, r Round[T]) (acks int) {
-	g := gatherer[T]{Round: r, answers: make(chan gathered[T], len(r.Nodes)), answered: make([]bool, len(r.Nodes))}
+	g := gatherer[T]{Round: r, hedges: r.Spare, answers: make(chan gathered[T], len(r.Nodes)), answered: make([]bool, len(r.Nodes))}
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for !g.isOver() && ctx.Err() == nil && (r.Deadline.IsZero() || time.Now().Before(r.Deadline)) {

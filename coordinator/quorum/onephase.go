@@ -17,7 +17,7 @@ func (l *Leader) Commit(ctx context.Context, req Request, writes []Write) {
 		return
 	}
 	b := l.q.admit(ctx, req, writes)
-	l.lead(b, func(w *Write) bool { return w.Mode != Committed }, func() {
+	l.lead(ctx, b, func(w *Write) bool { return w.Mode != Committed }, func() {
 		b.put(ctx, func() {
 			b.planReads()
 			b.readSlots(ctx)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/leadership"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -15,9 +16,11 @@ import (
 
 // Prepared is what a two-phase commit has written at one slot leader.
 type Prepared struct {
-	Leader  string           // "": this node
-	Cells   []wire.KeyedCell // in the order in which they were written; not changed
-	Purpose storage.Purpose  // of the whole transaction
+	Leader      string           // "": this node
+	Cells       []wire.KeyedCell // in the order in which they were written; not changed
+	Purpose     storage.Purpose  // of the whole transaction
+	Term        leadership.Term  // of this node; likewise
+	NeedsOwners bool             // fallbacks count only as in fence.go; likewise
 	// Commit has the leader store its own copy, and calls done once that is durable or has failed. It
 	// does not wait for the leader. done never blocks.
 	Commit func(done func(error))
@@ -30,6 +33,8 @@ type Replicated struct {
 	// OK: the cells of each slot are stored at its leader, and at W nodes in all. If not, any of the
 	// cells may be stored, and the caller has to write all of them again.
 	OK bool
+	// Revoked: some quorum rests on nodes that had revoked the term.
+	Revoked bool
 	// Shadowed are the keys in which an older write hides the new one: see RestampRequests.
 	Shadowed []wire.Shadowed
 	// Idle is closed once every owner has stored its copy or failed to, and so has every fallback that
@@ -116,10 +121,15 @@ func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []
 	if !ok { // a lost leader decides that at once, but the other owners have yet to report their shadowed keys
 		c.awaitLegs(ctx, legs)
 	}
+	revoked := false
+	for g := 0; ok && g < len(c.groups) && prepared[0].NeedsOwners; g++ {
+		replaced, late := c.judgeQuorum(&c.groups[g])
+		ok, revoked = q.mayReplace(replaced), revoked || late
+	}
 
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
-	return Replicated{OK: ok, Shadowed: slices.Clone(c.shadowed), Idle: idle, otherSite: otherSite, until: began.Add(q.router.Timeout() + extra)}
+	return Replicated{OK: ok, Revoked: revoked, Shadowed: slices.Clone(c.shadowed), Idle: idle, otherSite: otherSite, until: began.Add(q.router.Timeout() + extra)}
 }
 
 func (c *commit) metAllQuorums() bool {
@@ -136,7 +146,7 @@ func (c *commit) metAllQuorums() bool {
 // addPrepared sorts one leader's cells into groups, those of a slot next to each other.
 func (c *commit) addPrepared(v *route.View, w int, p *Prepared) {
 	leader := cmp.Or(p.Leader, c.q.router.Self())
-	c.purpose, c.sorted = p.Purpose, append(c.sorted[:0], p.Cells...)
+	c.term, c.purpose, c.sorted = p.Term, p.Purpose, append(c.sorted[:0], p.Cells...)
 	slices.SortStableFunc(c.sorted, func(a, b wire.KeyedCell) int { return cmp.Compare(a.Key.Slot, b.Key.Slot) })
 	g := 0
 	for i, kc := range c.sorted {
@@ -274,9 +284,10 @@ func (r *replication) cellsOf(legs []*writeLeg) (cells []wire.KeyedCell) {
 
 // answerAll gives legs the answer to the message that they have shared.
 func answerAll(legs []*writeLeg, reply peer.Reply) {
+	revoked, _ := wire.CutRevoked(reply.Body)
 	for _, l := range legs {
 		l.answered(reply)
-		reply.Body = nil // its shadowed keys are noted once
+		reply.Body = wire.WithRevoked(revoked, nil) // its shadowed keys are noted once
 	}
 }
 
@@ -287,6 +298,9 @@ func (r *replication) applyLocally(legs []*writeLeg) {
 	if l := legs[0]; l.kind() == peer.KindHint {
 		b.For, b.IgnoreHintLimit = l.owner, l.force
 	}
-	b.Done = func(err error) { answerAll(legs, peer.Reply{Body: wire.AppendApplied(nil, 0, b.Shadowed), Err: err}) }
+	b.Done = func(err error) {
+		revoked := r.q.leadership.Terms().Revoked(r.q.router.Self())
+		answerAll(legs, peer.Reply{Body: wire.WithRevoked(uint64(revoked), wire.AppendApplied(nil, 0, b.Shadowed)), Err: err})
+	}
 	r.q.replica.Apply(b)
 }

@@ -9,6 +9,7 @@
 //	admission.go         admission windows: backpressure instead of timeouts
 //	limits.go            the time limits of a request
 //	driver.go            the pooled state machine that reads, writes and forwarding build on
+//	cut_link.go          relays, which hide a cut link
 //	proxy.go, relay.go   detours around a partial network partition
 //	refuse.go            refusing reads of slots that this node does not own
 //	ring_change.go       routing a request again when it meets a change of owners

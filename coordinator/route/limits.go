@@ -3,6 +3,7 @@ package route
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
@@ -185,3 +186,24 @@ func (rt *Router) CountReachable(most int, lists ...[]string) (n int) {
 
 // MaxTimeLeft bounds the time limit that another node may give a request.
 const MaxTimeLeft = time.Hour
+
+// AfterCondition polls a condition, and calls f once it holds. As with [time.AfterFunc], stop reports
+// whether it has prevented that call.
+func AfterCondition(holds func() bool, f func()) (stop func() bool) {
+	var over atomic.Bool
+	var poll func()
+	poll = func() {
+		switch {
+		case over.Load():
+		case !holds():
+			time.AfterFunc(PollInterval, poll)
+		case !over.Swap(true):
+			f()
+		}
+	}
+	first := time.AfterFunc(PollInterval, poll)
+	return func() bool {
+		first.Stop()
+		return !over.Swap(true)
+	}
+}

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -29,9 +30,12 @@ import (
 // fallbacks then replace their owners.
 const maxProxied = 4096
 
-// CanProxy reports whether a request to node can be proxied by origin.
+// CanProxy reports whether a request to node can be proxied, by its relay or by origin.
 func (rt *Router) CanProxy(origin, node string) bool {
-	if origin == "" || origin == node || !rt.peers.Up(origin) {
+	if rt.RelayTo(node) != "" {
+		return true
+	}
+	if origin == "" || origin == node || !rt.Direct().Up(origin) {
 		return false
 	}
 	return !slices.Contains(rt.unreachableFrom(origin), node)
@@ -65,38 +69,88 @@ func (rt *Router) AppendProxied(dst []string, origin string, nodes []string) []s
 	return dst
 }
 
-// CallProxied is Peers.Call with origin as a proxy.
+// CallProxied is Peers.Call with a proxy, as CanProxy has promised.
 func (rt *Router) CallProxied(origin, to string, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
-	request := wire.Proxied{To: to, Kind: kind, Left: time.Until(deadline), Body: body}
-	rt.peers.Call(origin, peer.Foreground, peer.KindProxy, request.Encode(), deadline, done)
+	if origin == "" || rt.RelayTo(to) != "" {
+		rt.peers.Call(to, peer.Foreground, kind, body, deadline, done)
+		return
+	}
+	rt.callThrough(origin, to, kind, body, deadline, done)
 }
 
-// ServeProxy sends the request in a peer.KindProxy message to its target, and returns the answer.
-// It never blocks.
-func (rt *Router) ServeProxy(body []byte, sent hlc.Timestamp, from Answerer) {
+func (rt *Router) callThrough(proxy, to string, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
+	rt.opts.OnRelayed(to, kind, body)
+	request := wire.Proxied{To: to, Kind: kind, Left: MaxTimeLeft, Body: body}
+	if !deadline.IsZero() {
+		request.Left = time.Until(deadline)
+	}
+	rt.Direct().Call(proxy, peer.Foreground, peer.KindProxy, request.Encode(), deadline, done)
+}
+
+// ServeProxy sends the request in a peer.KindProxy message to its target, and returns the answer. asker is its sender, or
+// "" if that knows no terms. ServeProxy never blocks.
+func (rt *Router) ServeProxy(asker string, body []byte, sent hlc.Timestamp, from Answerer) {
 	now := time.Now() // before Age: if this process is paused in between, the request counts as too old
 	r, ok := wire.DecodeProxy(body)
+	namesAsker := asker != "" && rt.Direct().Speaks(r.To, peer.VersionTerms)
 	switch {
 	case !ok:
 		from.Fail(peer.CodeMalformed, "a request to be proxied cannot be read")
 		return
-	case r.To == rt.opts.Self || !rt.peers.Up(r.To):
-		from.Fail(peer.CodeNoAnswer, r.To+" cannot be reached from here either")
+	case r.To == rt.opts.Self || !rt.Direct().Up(r.To) || !namesAsker && r.Kind != peer.KindRead && r.Kind != peer.KindApply:
+		from.Fail(peer.CodeNotRelayed, r.To+" cannot be reached from here either")
 		return
 	case rt.proxying.Add(1) > maxProxied:
 		rt.proxying.Add(-1)
-		from.Fail(peer.CodeNoAnswer, "this node passes on too many requests already")
+		from.Fail(peer.CodeNotRelayed, "this node passes on too many requests already")
 		return
+	case namesAsker:
+		r.Kind, r.Body = peer.KindRelayed, wire.Relayed{From: asker, Kind: r.Kind, Body: r.Body}.Encode()
 	}
-	rt.peers.Call(r.To, peer.Foreground, r.Kind, r.Body, now.Add(min(r.Left, MaxTimeLeft)-rt.replica.MessageAge(sent)), func(reply peer.Reply) {
+	left := min(r.Left, MaxTimeLeft) - rt.replica.MessageAge(sent)
+	if rt.replica.IsStale(sent) {
+		left = 0
+	}
+	rt.Direct().Call(r.To, peer.Foreground, r.Kind, r.Body, now.Add(left), func(reply peer.Reply) {
 		rt.proxying.Add(-1)
-		switch err := reply.Err.(type) {
-		case nil:
-			from.Reply(reply.Body)
-		case *peer.RemoteError:
-			from.Fail(err.Code, err.Text)
-		default:
-			from.Fail(peer.CodeNoAnswer, r.To+": "+err.Error())
+		if r.Kind == peer.KindApply { // that would be about this node's terms
+			_, reply.Body = wire.CutRevoked(reply.Body)
 		}
+		passOn(r.To, reply, from)
 	})
+}
+
+// passOn gives the asker the outcome of a proxied request.
+func passOn(target string, reply peer.Reply, to Answerer) {
+	if reply.Delay != peer.NoDelay {
+		to.Delayed(reply.Delay)
+	}
+	switch remote, _ := reply.Err.(*peer.RemoteError); {
+	case reply.Err == nil:
+		to.Reply(reply.Body)
+	case remote != nil:
+		to.Fail(remote.Code, remote.Text)
+	case errors.Is(reply.Err, peer.ErrLate):
+		to.Fail(peer.CodeStale, "the request has reached its proxy too late")
+	case peer.NotSent(reply.Err):
+		to.Fail(peer.CodeNotRelayed, target+": "+reply.Err.Error())
+	default:
+		to.Fail(peer.CodeNoAnswer, target+": "+reply.Err.Error())
+	}
+}
+
+// OpenRelayed returns the request in a peer.KindRelayed message, or refuses it. A node that was removed gets no further
+// through a proxy that does not know that yet.
+func (rt *Router) OpenRelayed(body []byte, from Answerer) (r wire.Relayed, ok bool) {
+	r, ok = wire.DecodeRelayed(body)
+	if !ok {
+		from.Fail(peer.CodeMalformed, "a relayed request cannot be read")
+		return r, false
+	}
+	if members := rt.Ring(); members == nil || !slices.Contains(members.Names(), r.From) {
+		from.Fail(peer.CodeNotRelayed, r.From+" is not known as a member here")
+		return r, false
+	}
+	rt.opts.OnRelayed(r.From, r.Kind, r.Body)
+	return r, true
 }

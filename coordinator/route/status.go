@@ -21,7 +21,7 @@ type Contact uint8
 
 // The values of Contact.
 const (
-	Up      Contact = iota // a call has a chance
+	Up      Contact = iota // a call has a chance, if only through a relay
 	Local                  // it is this node
 	Running                // it is starting or stopping: it takes no new calls, but answers those under way
 	Paused                 // it has been silent for less than peer.MaxHiccup, so what only it can answer waits
@@ -49,12 +49,23 @@ func (rt *Router) Status(node string) Status {
 // StatusIn is Status in a given view.
 func (rt *Router) StatusIn(v *View, node string) Status {
 	at := rt.PeerName(node)
+	if rt.peers.isRelayed(at) {
+		return rt.relayedStatus(at)
+	}
 	return Status{
 		Contact: rt.contactWith(at),
 		Disk:    rt.diskOf(at),
 		Service: rt.opts.Health.State(at),
 		Doubted: at != "" && (!v.isAlive(at) || rt.opts.Health.IsDoubted(at)),
 	}
+}
+
+// relayedStatus ignores gossip and the health checks, which cannot cross a cut link. The witness vouches for the node.
+func (rt *Router) relayedStatus(node string) Status {
+	if rt.failures.isRecent(node, degradedFor) {
+		return Status{Disk: CannotStore}
+	}
+	return Status{}
 }
 
 // AnyStatus reports whether the status of one of nodes passes a test.

@@ -3,7 +3,6 @@ package txn
 import (
 	"bytes"
 	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/forward"
@@ -41,7 +40,7 @@ func (p *Participant) Call(node string, m *Message) (a Response, err error) {
 // The same holds for a leader that has resigned. But that node still coordinates commits, and holds their records.
 func (p *Participant) sendMessage(node string, m *Message, body []byte, deadline time.Time, done func(peer.Reply)) {
 	toLeader := m.Kind != msgBarrier && m.Kind != msgRecover && m.Kind != msgFindRecord && m.Kind != msgIsRunning
-	stop := afterCondition(
+	stop := route.AfterCondition(
 		func() bool {
 			s := p.router.Status(node)
 			return s.IsSuspected() || toLeader && s.Service == outlier.Resigned
@@ -53,27 +52,6 @@ func (p *Participant) sendMessage(node string, m *Message, body []byte, deadline
 			done(r)
 		}
 	})
-}
-
-// afterCondition polls a condition, and calls f once it holds. As with [time.AfterFunc], stop reports
-// whether it has prevented that call.
-func afterCondition(holds func() bool, f func()) (stop func() bool) {
-	var over atomic.Bool
-	var poll func()
-	poll = func() {
-		switch {
-		case over.Load():
-		case !holds():
-			time.AfterFunc(route.PollInterval, poll)
-		case !over.Swap(true):
-			f()
-		}
-	}
-	first := time.AfterFunc(route.PollInterval, poll)
-	return func() bool {
-		first.Stop()
-		return !over.Swap(true)
-	}
 }
 
 // callAsync sends a message without commands to another node. done must not block.
@@ -126,6 +104,23 @@ func (p *Participant) callWithCommands(node string, m *Message) (Response, error
 		}
 		last = a.State != locktable.Waiting // the response is on its way, or lost
 	}
+}
+
+// redeliver sends a commit or an abort once more, as soon as its leader is reachable, so that a cut link keeps no slot
+// locked. It gives up on a leader that is absent.
+func (p *Participant) redeliver(node string, m *Message) locktable.State {
+	for began := time.Now(); time.Since(began) < LockLease && !p.Leadership.IsAbsent(node); time.Sleep(route.PollInterval) {
+		if !p.peers.Up(node) {
+			continue
+		}
+		m.stamp = p.stampFor(node)
+		r, err := p.Call(node, m)
+		if err == nil {
+			return r.State
+		}
+		break
+	}
+	return locktable.Lost
 }
 
 // broadcast sends a message to all reachable members, this node included, and

@@ -24,6 +24,7 @@
 // One attempt at two-phase commit ([TwoPhase]):
 //
 //	commit.go       second phase: commit record, commit at the leaders, replication
+//	fence.go        no commit on locks that are lost
 //	full_disk.go    which transactions a full disk admits
 //	twophase.go     first phase: the leaders prepare the commands
 //	second_site.go  the keys that another site has to confirm
@@ -33,9 +34,9 @@
 // A participant is a node that leads one of the slots, or holds the commit record ([Participant]):
 //
 //	serve.go          serves the messages, grants slot locks, and expires their leases
-//	order.go          leadership for SET and reads, which wait for no failing node
-//	leadership.go     slot leadership: one node at a time runs a slot's read-modify-writes
-//	takeover.go       failover: what a node waits for before it leads in place of a crashed one
+//	prepared_reads.go has reads wait for the commits of their keys
+//	leadership.go     its part in package leadership: barriers (pending.go), and the terms of locks and records
+//	previous_release.go  the same with members that have no terms
 //	recover.go        recovers in-doubt transactions
 //	commit_record.go  stores commit records at W nodes
 //	prepare.go        prepares, commits and aborts; replies.go bounds the replies

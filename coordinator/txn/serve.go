@@ -21,7 +21,11 @@ func (p *Participant) ServeTxn(node string, body []byte, stale bool, from route.
 	t := p.locks
 	m, err := DecodeMessage(body)
 	if err == nil && !stale && m.Kind == msgLead { // also during shutdown, so that others can take over
-		p.grantLeadership(node, m, from)
+		p.grantSlots(node, m, from)
+		return
+	}
+	if err == nil && m.Kind == MsgCommit && m.stamp.Start != 0 && t.hasCommitted(m.ID) {
+		from.Reply((&Response{State: stateCommitted}).append(nil, &m.Exec))
 		return
 	}
 	if err == nil && !stale && m.Kind == MsgCommit { // inline, so the commit may share a batch with the writes that follow it
@@ -44,7 +48,11 @@ func (p *Participant) ServeTxn(node string, body []byte, stale bool, from route.
 		t.jobs.Go(func() {
 			defer t.messages.Add(-1)
 			p.router.NoteUnreachable(node, m.Exec.Unreachable)
+			p.Leadership.Hear(node, m.stamp)
 			answer := p.handleMessage(node, m)
+			if m.stamp.Start != 0 {
+				answer.stamp = p.Leadership.Terms().StampFor(node)
+			}
 			from.Reply(answer.append(nil, &m.Exec))
 		})
 	}
@@ -61,14 +69,17 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 	case msgFindRecord:
 		return Response{Writes: p.localRecord(m.ID)}
 	case msgRecover:
-		p.recoverLocal()
+		p.recoverLocal(recoverTimeout)
 		return a
 	case msgIsRunning:
 		return p.answerIsRunning(m.Subject)
 	case msgHasLed:
 		return p.answerHasLed(m)
 	case msgBarrier:
-		p.awaitCommits(m.Mark)
+		if m.Mark == afterFailure {
+			p.barriers.Add(1)
+		}
+		p.awaitCommits(barrierTimeout)
 		return a
 	}
 	if m.Mark == 1 && p.router.IsCutOff(node, m.Exec.Quorum) { // it holds no lock here yet
@@ -93,7 +104,8 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 	if len(m.Exec.Commands) > 0 {
 		a = p.prepareCommands(l, node, m)
 	}
-	if a.forWorkspace, a.sendsDisk, a.disk = m.forWorkspace, m.asksDisk, p.reportDisk(l); mayMint {
+	a.term, a.forWorkspace, a.sendsDisk, a.disk = l.Tenure.Term, m.forWorkspace, m.asksDisk, p.reportDisk(l)
+	if mayMint {
 		a.minter = p.replica.Minter()
 	}
 	return a
@@ -188,7 +200,8 @@ func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHol
 	return l, state
 }
 
-// expireLeases drops the waiters whose leases have expired, and resolves such lock holders.
+// expireLeases drops the waiters whose leases have expired, and resolves such lock holders. It does not wait for
+// the lease of a coordinator whose process has ended.
 func (p *Participant) expireLeases() {
 	t := p.locks
 	t.mu.Lock()
@@ -212,26 +225,10 @@ func (p *Participant) expireLeases() {
 			l.stalled = stalled
 			t.jobs.Go(func() { l.MarkStalled(stalled) })
 		}
-		if contact == route.Gone && !l.probing && l.isIdle() {
-			l.probing = true
-			t.jobs.Go(func() { p.expireIfOrphaned(id, l) })
+		if contact == route.Gone && l.isIdle() {
+			l.resolving = true
+			t.jobs.Go(func() { p.resolveInDoubt(id, l) })
 		}
-	}
-}
-
-// expireIfOrphaned ends a lease early if the coordinator's process has ended: no member has a
-// connection to it, and all have applied what it had sent. Its commit record can no longer appear.
-func (p *Participant) expireIfOrphaned(id wire.TxnID, l *lockHolder) {
-	orphaned := !p.isRunning(l.coordinator)
-	if orphaned {
-		p.runBarrier(0)
-	}
-	t := p.locks
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if l.probing = false; orphaned && l.isIdle() {
-		l.resolving = true
-		t.jobs.Go(func() { p.resolveInDoubt(id, l) })
 	}
 }
 

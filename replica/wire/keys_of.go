@@ -18,7 +18,7 @@ func yieldKeys(kind uint8, body []byte, yield func(Key) bool) {
 	switch kind {
 	case peer.KindApply, peer.KindShip:
 		r.Byte() // flags
-	case peer.KindCommitRecord:
+	case peer.KindCommitRecord, peer.KindRecordInTerm:
 		r.Take(len(TxnID{}) + 1)
 	case peer.KindHint:
 		r.Byte()
@@ -31,6 +31,11 @@ func yieldKeys(kind uint8, body []byte, yield func(Key) bool) {
 		return
 	case peer.KindProxy:
 		if p, ok := DecodeProxy(body); ok {
+			yieldKeys(p.Kind, p.Body, yield)
+		}
+		return
+	case peer.KindRelayed:
+		if p, ok := DecodeRelayed(body); ok {
 			yieldKeys(p.Kind, p.Body, yield)
 		}
 		return

@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// Proxied is a KindProxy request: a KindRead or KindApply request that the receiver sends on.
+// Proxied is a KindProxy request: a request that the receiver sends on.
 //
 //	request  bytes node, kind 1, µs left, body
 type Proxied struct {
@@ -33,5 +33,39 @@ func DecodeProxy(body []byte) (p Proxied, ok bool) {
 	p.To, p.Kind = string(d.Bytes()), d.Byte()
 	p.Left = time.Duration(min(d.Uint(), math.MaxUint32)) * time.Microsecond
 	p.Body = d.Rest
-	return p, !d.Bad && (p.Kind == peer.KindRead || p.Kind == peer.KindApply)
+	return p, !d.Bad && mayRelay(p.Kind)
+}
+
+// Relayed is a KindRelayed request, in which a proxy passes on a Proxied one.
+//
+//	request  bytes node, kind 1, body
+type Relayed struct {
+	From string
+	Kind uint8
+	Body []byte
+}
+
+// Encode returns the request.
+func (r Relayed) Encode() []byte {
+	out := codec.AppendBytes(make([]byte, 0, len(r.From)+len(r.Body)+4), r.From)
+	return append(append(out, r.Kind), r.Body...)
+}
+
+// DecodeRelayed reads a KindRelayed request. The result aliases body.
+func DecodeRelayed(body []byte) (r Relayed, ok bool) {
+	d := codec.Read(body)
+	r.From, r.Kind = string(d.Bytes()), d.Byte()
+	r.Body = d.Rest
+	return r, !d.Bad && mayRelay(r.Kind)
+}
+
+// mayRelay reports whether the coordinator sends requests of some kind. Their handlers need only the sender's name.
+func mayRelay(kind uint8) bool {
+	switch kind {
+	case peer.KindRead, peer.KindScan, peer.KindRows, peer.KindCount, peer.KindApply, peer.KindHint, peer.KindProbe,
+		peer.KindExec, peer.KindChunk, peer.KindDelegate, peer.KindWait, peer.KindWake, peer.KindSnapshot,
+		peer.KindTxn, peer.KindCommitRecord, peer.KindRecordInTerm, peer.KindLeadership:
+		return true
+	}
+	return false
 }

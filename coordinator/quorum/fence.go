@@ -1,0 +1,142 @@
+package quorum
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/leadership"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
+)
+
+// This file has what the quorums of an update need beyond those of a put, so that the slot's next leader sees the update:
+// rules 2 and 5 of package leadership (invariant: mutual exclusion).
+
+// hasOwnerMajority reports whether the owners in a set of nodes meet any other quorum of owners. A smaller quorum than
+// that promises nothing, and only has to be met.
+func (t tally) hasOwnerMajority(set uint64, width int) bool {
+	t.loose, t.expected = false, 0
+	return t.need < 2 || t.votes(set&^t.fallbacks) >= min(t.need, width/2+1)
+}
+
+// mayReplace is rule 2: it reports whether fallbacks count in place of some owners that have not answered. If only this
+// node misses them, the next leader's quorum may consist of just those. It may wait for the witnesses.
+func (q *Quorums) mayReplace(owners []string) bool {
+	return !slices.ContainsFunc(owners, func(owner string) bool {
+		s := q.router.Status(owner)
+		return s.Contact != route.Local && s.Disk != route.CannotStore && !q.leadership.IsAbsent(owner)
+	})
+}
+
+// isRefusal reports whether an error is a node's own word that it cannot serve a request.
+func isRefusal(err error) bool {
+	switch peer.CodeOf(err) {
+	case peer.CodeRefused, peer.CodeFailed, peer.CodeDamaged, peer.CodeClosed, peer.CodeLoading, peer.CodeNotOwner:
+		return true
+	}
+	return false
+}
+
+// replacedOwners returns the owners for which fallbacks have voted in a read, although they have not refused it.
+func (d *readDriver) replacedOwners(g *readGroup) []string {
+	if !g.sloppy || g.tally.outcome() != quorumMet {
+		return nil
+	}
+	p := d.ring.Lookup(d.items[g.items[0]].key.Slot)
+	if g.tally.hasOwnerMajority(g.tally.succeeded, p.Width) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(p.Owners), func(owner string) bool {
+		at := slices.Index(g.targets, owner)
+		return at >= 0 && (g.tally.succeeded|g.refused)&bit(at+1) != 0
+	})
+}
+
+// retryWithOwners has a group read again, by when a witness may relay the requests.
+func (d *readDriver) retryWithOwners(g *readGroup) {
+	g.rerouted = time.Now().Before(d.rerouteBy)
+	for _, n := range g.items {
+		d.items[n].err = route.ErrBusy
+	}
+}
+
+// takeRevoked takes from the answer to a copy which of this node's terms were revoked.
+func (q *Quorums) takeRevoked(node string, reply *peer.Reply) leadership.Term {
+	term, rest := wire.CutRevoked(reply.Body)
+	if term != 0 {
+		reply.Body = rest
+		q.leadership.Hear(node, leadership.Stamp{Revoked: leadership.Term(term)})
+	}
+	return leadership.Term(term)
+}
+
+// judgeQuorum looks at a group whose quorum is met. replaced are as in replacedOwners. revoked says that the quorum rests
+// on nodes that had revoked the term.
+func (r *replication) judgeQuorum(g *writeGroup) (replaced []string, revoked bool) {
+	r.Mu.Lock()
+	defer r.Mu.Unlock()
+	if len(g.cells) == 0 || g.tally.outcome() != quorumMet {
+		return nil, false
+	}
+	holders := g.tally.succeeded | bit(0)&^g.tally.failed // the writer shows its copy before it has synced it
+	if g.tally.hasOwnerMajority(holders, g.list.Width) {
+		return nil, g.revoked != 0 && !g.tally.hasOwnerMajority(holders&^g.revoked, g.list.Width)
+	}
+	replaced = slices.Clone(g.list.Owners)
+	for pos, l := range g.legs {
+		if (holders|g.refused)&bit(pos) != 0 {
+			replaced = slices.DeleteFunc(replaced, func(owner string) bool { return owner == l.node })
+		}
+	}
+	return replaced, g.revoked != 0
+}
+
+// fence makes those of a batch's stored updates uncertain that another leader may have missed.
+func (b *batch) fence(ctx context.Context, needsLeader func(*Write) bool) {
+	var inDoubt []uint16
+	for i := range b.groups {
+		g := &b.groups[i]
+		replaced, revoked := b.judgeQuorum(g)
+		if !b.q.mayReplace(replaced) {
+			again := b.storeAtOwners(ctx, g)
+			if !again.OK {
+				b.failStored(func(op operation) bool {
+					return b.groupOf(op.key) == g && (op.Mode == Committed || needsLeader(op.Write))
+				})
+			}
+			revoked = again.Revoked
+		}
+		for n := 0; revoked && n < len(g.cells); n++ {
+			inDoubt = append(inDoubt, g.cells[n].Key.Slot)
+		}
+	}
+	if len(inDoubt) > 0 {
+		missed := b.q.leadership.Confirm(leadership.Confirm{Slots: leadership.SlotsOf(inDoubt), Term: b.term})
+		b.failStored(func(op operation) bool { return needsLeader(op.Write) && missed.Has(op.Update.Key.Slot) })
+	}
+}
+
+// storeAtOwners sends a group's cells again, until rule 2 holds or the time is over.
+func (b *batch) storeAtOwners(ctx context.Context, g *writeGroup) (r Replicated) {
+	own := []Prepared{{Cells: g.cells, Purpose: b.purpose, Term: b.term, NeedsOwners: true, Commit: func(done func(error)) { done(nil) }}}
+	for !r.OK && time.Now().Before(b.Last) && ctx.Err() == nil {
+		time.Sleep(route.MaxHedgeDelay)
+		r = b.q.replicate(ctx, route.Quorum{W: g.tally.need}, own, nil, b.appliedAt, false)
+	}
+	b.Mu.Lock()
+	defer b.Mu.Unlock()
+	b.shadowed = append(b.shadowed, r.Shadowed...)
+	return r
+}
+
+// failStored makes some of the operations uncertain that have succeeded so far.
+func (b *batch) failStored(which func(operation) bool) {
+	for _, op := range b.live {
+		if op.Err == nil && which(op) {
+			b.q.Counters.Uncertain.Add(1)
+			op.Err = &route.UncertainError{W: b.groupOf(op.key).tally.need}
+		}
+	}
+}

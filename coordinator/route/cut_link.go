@@ -1,0 +1,122 @@
+package route
+
+import (
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/ring/peer"
+)
+
+// This file hides a cut link from the coordinator. Package leadership finds a witness that still reaches the peer, and
+// all requests then take that proxy. So the nodes go on agreeing on the leaders, and quorums consist of owners.
+
+// relayDelay is for how long a peer stays unreachable although it has a relay. The requests that are stuck on the cut
+// link poll the peer's status, and must have turned elsewhere by then.
+const relayDelay = MaxHedgeDelay + 2*PollInterval
+
+// relayingPeers are Peers that use a relay where the direct connection is not up.
+type relayingPeers struct {
+	Peers // the direct connections
+	rt    *Router
+
+	mu     sync.Mutex                       // held to replace relays
+	relays atomic.Pointer[map[string]relay] // by peer; copy on write
+}
+
+type relay struct {
+	via   string
+	since time.Time
+}
+
+// relayTo returns the relay that a call to a peer takes.
+func (p *relayingPeers) relayTo(name string) (relay, bool) {
+	r, ok := (*p.relays.Load())[name]
+	if !ok || p.Peers.Up(name) || !p.Peers.Up(r.via) {
+		return relay{}, false
+	}
+	return r, true
+}
+
+func (p *relayingPeers) isRelayed(name string) bool {
+	r, ok := p.relayTo(name)
+	return ok && time.Since(r.since) >= relayDelay
+}
+
+func (p *relayingPeers) Up(name string) bool { return p.Peers.Up(name) || p.isRelayed(name) }
+
+func (p *relayingPeers) MayBePaused(name string) bool {
+	return p.Peers.MayBePaused(name) && !p.isRelayed(name)
+}
+
+func (p *relayingPeers) Speaks(name string, v peer.Version) bool {
+	if _, ok := p.relayTo(name); ok {
+		return v <= peer.VersionTerms
+	}
+	return p.Peers.Speaks(name, v)
+}
+
+func (p *relayingPeers) Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
+	r, ok := p.relayTo(to)
+	if !ok {
+		p.Peers.Call(to, class, kind, body, deadline, done)
+		return
+	}
+	p.rt.callThrough(r.via, to, kind, body, deadline, func(reply peer.Reply) {
+		switch peer.CodeOf(reply.Err) { // as if the direct connection had failed
+		case peer.CodeNotRelayed:
+			reply.Err = fmt.Errorf("%w through %s", peer.ErrUnreachable, r.via)
+		case peer.CodeNoAnswer:
+			reply.Err = fmt.Errorf("%w through %s", peer.ErrLost, r.via)
+		}
+		done(reply)
+	})
+}
+
+// SetRelay has another member relay the requests to a peer while its own connection is not up; "": none does.
+func (rt *Router) SetRelay(to, via string) {
+	p := rt.peers
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	all := maps.Clone(*p.relays.Load())
+	switch old, ok := all[to]; {
+	case via == "":
+		delete(all, to)
+	case !ok:
+		all[to] = relay{via, time.Now()}
+	default:
+		all[to] = relay{via, old.since}
+	}
+	p.relays.Store(&all)
+}
+
+// RelayTo returns the member that relays the requests to a peer; "": none does.
+func (rt *Router) RelayTo(node string) string {
+	r, _ := rt.peers.relayTo(node)
+	return r.via
+}
+
+// Relays returns RelayTo for all peers that have a relay.
+func (rt *Router) Relays() map[string]string {
+	all := map[string]string{}
+	for node := range *rt.peers.relays.Load() {
+		if via := rt.RelayTo(node); via != "" {
+			all[node] = via
+		}
+	}
+	return all
+}
+
+// DropIdleRelays forgets the relays to the peers whose own connections are up again.
+func (rt *Router) DropIdleRelays() {
+	for node := range *rt.peers.relays.Load() {
+		if rt.Direct().Up(node) {
+			rt.SetRelay(node, "")
+		}
+	}
+}
+
+// Direct returns the connections to the other nodes, without any relay.
+func (rt *Router) Direct() Peers { return rt.peers.Peers }

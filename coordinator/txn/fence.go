@@ -1,0 +1,76 @@
+package txn
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/leadership"
+	"github.com/dynaring/dynaring/coordinator/txn/locktable"
+)
+
+// This file keeps a coordinator from committing on locks that it has lost: rules 5 to 7 of package leadership
+// (invariant: mutual exclusion).
+
+// holdsLocks reports whether no other update can begin on the locked slots without waiting for this commit, or revoking
+// its term.
+func (t *twoPhase) holdsLocks() bool {
+	termHasEnded := t.term != t.m.Leadership.Term()
+	if termHasEnded && slices.ContainsFunc(t.leaders, t.wasReplaced) {
+		return false
+	}
+	isSure := !termHasEnded && t.barriers == t.m.barriers.Load() && t.lease.lasts(t.leaders, commitMargin)
+	if !isSure && !t.renewLocks() {
+		return false
+	}
+	terms := t.m.Leadership.Terms()
+	isRevoked := func(l *leader) bool { return l.term != 0 && terms.IsRevoked(l.name(t.m.router), l.term) }
+	return !terms.IsRevoked(t.m.router.Self(), t.term) && !slices.ContainsFunc(t.leaders, isRevoked)
+}
+
+func (t *twoPhase) renewLocks() bool {
+	return t.lease.renew() && t.lease.lasts(t.leaders, commitMargin)
+}
+
+// wasReplaced reports whether a leader is this node, and a rival has led its slots. Asking before the commit turns an
+// uncertain one into a retry.
+func (t *twoPhase) wasReplaced(l *leader) bool {
+	if l.node != "" || l.lacksWitness() {
+		return false
+	}
+	updated := t.m.Leadership.Confirm(leadership.Confirm{Slots: leadership.SlotsOf(l.slots), Term: t.term})
+	return len(updated) > 0 || t.m.WasBypassed(l.slots, t.began, time.Since(t.began), false)
+}
+
+// lacksWitness reports whether a leader has granted its locks without a term, which is only enough at W = 1.
+func (l *leader) lacksWitness() bool { return l.hasTerms && l.term == 0 }
+
+// mayBeMissed reports whether another update may have missed a leader's writes, which have no record, and are stored now.
+func (t *twoPhase) mayBeMissed(l *leader) bool {
+	if len(l.writes) == 0 || !l.hasTerms {
+		return false
+	}
+	question := leadership.Confirm{Slots: leadership.SlotsOf(ownCommit(l.writes).slots), Term: t.term}
+	if len(t.m.Leadership.Confirm(question)) == 0 {
+		return false
+	}
+	question.Leader = l.node
+	return l.node == "" || !t.hasCommittedAt(l) || len(t.m.Leadership.Confirm(question)) > 0
+}
+
+// hasCommittedAt reports whether another node has stored the writes under its locks, if only without an answer.
+func (t *twoPhase) hasCommittedAt(l *leader) bool {
+	if l.committed.Load() {
+		return true
+	}
+	state := t.m.redeliver(l.node, t.commitMessage(l, t.m.router.Timeout()))
+	return state == locktable.Granted || state == stateCommitted
+}
+
+// abandonIfUncertain returns the error of a commit that has failed. If the commit may yet take effect, it revokes the
+// term: no barrier waits for it any more.
+func (t *twoPhase) abandonIfUncertain(err error) error {
+	if err == ErrUncertain {
+		t.m.Leadership.Step(leadership.Abandon{Term: t.term})
+	}
+	return err
+}
