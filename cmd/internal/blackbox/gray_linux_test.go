@@ -41,17 +41,9 @@ type grayFault struct {
 	begin func(c *labCluster) (end func())
 }
 
-func (f grayFault) duplicates() gray.Duplicates {
-	if f.name == oneLink || f.name == flaps {
-		return gray.Throughout
-	}
-	return gray.AtFirst
-}
-
 const (
 	grayKeys = 2000
-	// oneLink and flaps are network partitions.
-	oneLink, flaps = "has lost one peer", "flaps every two seconds"
+	oneLink  = "has lost one peer"
 	// hang and aSecond are strace's words for how long a system call takes.
 	hang, aSecond = "delay_enter=60000000", "delay_enter=1000000"
 	// firstEphemeral is the lowest port from which Linux connects.
@@ -69,7 +61,7 @@ var grayFaults = []grayFault{
 	{"has lost large packets", "", onBoth(dropping(func(p netlab.Packet) bool { return p.Size > 1400 }))},
 	{"loses a tenth of its packets", "is ejected", onBoth(netlab.Condition{Loss: 0.1})},
 	{"is 300 ms late", "late or lost", onBoth(netlab.Condition{Delay: 150 * time.Millisecond})},
-	{flaps, "", func(c *labCluster) func() {
+	{"flaps every two seconds", "", func(c *labCluster) func() {
 		return gray.Flap(func() { onBoth(netlab.Condition{Cut: true})(c) }, c.lab.Heal, 2*time.Second, 2*time.Second)
 	}},
 	{"hangs in syncs", "slow to sync", func(c *labCluster) func() { return c.n(3).inject(hang).end }},
@@ -156,7 +148,7 @@ func TestGrayFailure(t *testing.T) {
 					if err := r.Check(bar); err != nil {
 						t.Error(err)
 					}
-					if err := r.CheckDuplicates(f.duplicates()); err != nil {
+					if err := r.CheckDuplicates(); err != nil {
 						t.Error(err)
 					}
 					rows[i] = cmp.Or(rows[i], fmt.Sprintf("| %s | `%s` |", f.name, state)) +

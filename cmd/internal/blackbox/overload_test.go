@@ -12,6 +12,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/dynaring/dynaring/cmd/internal/gray"
 	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
@@ -28,8 +29,8 @@ const (
 
 // TestSteadyUnderLoad: many clients with long pipelines write new keys as fast as the nodes
 // accept them, while other work competes for the CPU. Backpressure slows the clients down, but
-// no request fails, and no node marks a peer as degraded. The test needs the whole machine, so
-// it runs alone.
+// no request fails, and no node marks a peer as degraded or revokes a term. The test needs the
+// whole machine, so it runs alone.
 func TestSteadyUnderLoad(t *testing.T) {
 	for _, k := range []struct {
 		name, durability string
@@ -67,6 +68,9 @@ func TestSteadyUnderLoad(t *testing.T) {
 			for _, s := range c.nodes {
 				if passed, err := s.infoNumber("dynaring_passed_over_total"); passed != 0 || err != nil {
 					t.Errorf("%s marked peers as degraded %d times, %v", s.name, passed, err)
+				}
+				if strings.Contains(s.log(), gray.RevocationLine) {
+					t.Errorf("%s has revoked a term", s.name)
 				}
 			}
 			if n := c.n(1).do("DBSIZE"); n != keys {

@@ -14,6 +14,9 @@ import (
 // Grace is how long after a fault has begun the clients may get errors.
 const Grace = 3 * time.Second
 
+// RevocationLine is in the log of a node that has revoked the term of another. Without a fault, that is a false alarm.
+const RevocationLine = "revoking the term"
+
 // sickPause keeps the clients of the sick node from taking the processors that all nodes of a test share.
 const sickPause = 20 * time.Millisecond
 
@@ -116,29 +119,24 @@ func (l Load) sendRequest(conn Conn, client int, rng *rand.Rand) request {
 
 // Result is what the clients that are judged have got.
 type Result struct {
-	Rate            float64  // requests a second within the window
-	Errors          []string // of those that began in it
-	Slowest         time.Duration
-	SlowestRequest  string
-	Twice           int // numbers that INCR has given to two clients, of any nodes and at any time
-	TwiceAfterGrace int // those of them for which both clients asked after Grace
-	Raced           int // numbers that the racers have got after Grace
+	Rate           float64  // requests a second within the window
+	Errors         []string // of those that began in it
+	Slowest        time.Duration
+	SlowestRequest string
+	Twice          int // numbers that INCR has given to two clients, of any nodes and at any time
+	Raced          int // numbers that the racers have got after Grace
 }
 
 // summarize returns the result of a fault that has begun at some time.
 func (l Load) summarize(all []request, fault time.Time, isJudged func(request) bool) (r Result) {
-	numbers := map[string]time.Duration{} // when each was asked for
+	numbers := map[string]bool{}
 	for _, q := range all {
 		if given := fmt.Sprint(q.line, "=", q.reply); q.err == nil && strings.HasPrefix(q.line, "INCR") {
-			asked := q.began.Sub(fault)
-			if other, again := numbers[given]; again {
+			if numbers[given] {
 				r.Twice++
-				if min(asked, other) > Grace {
-					r.TwiceAfterGrace++
-				}
 			}
-			numbers[given] = asked
-			if q.racer && asked > Grace {
+			numbers[given] = true
+			if q.racer && q.began.Sub(fault) > Grace {
 				r.Raced++
 			}
 		}
@@ -185,25 +183,13 @@ func (r Result) Check(dead Result) error {
 	return nil
 }
 
-// Duplicates says for how long a fault allows INCR to give a number twice.
-type Duplicates int
-
-const (
-	// Never is for a fault that leaves each slot one leader.
-	Never Duplicates = iota
-	// AtFirst is for a node that fails in part: its duplicates end with Grace.
-	AtFirst
-	// Throughout is for a frozen node, and for a network partition.
-	Throughout
-)
-
-// CheckDuplicates returns an error if INCR has given more numbers twice than a fault allows.
-func (r Result) CheckDuplicates(allowed Duplicates) error {
+// CheckDuplicates returns an error if INCR has given a number twice.
+func (r Result) CheckDuplicates() error {
 	if r.Raced == 0 {
 		return errors.New("no racer has got a number, so duplicates were not judged")
 	}
-	if allowed == Never && r.Twice > 0 || allowed == AtFirst && r.TwiceAfterGrace > 0 {
-		return fmt.Errorf("INCR has given %d numbers twice, %d of them over %v after the fault began", r.Twice, r.TwiceAfterGrace, Grace)
+	if r.Twice > 0 {
+		return fmt.Errorf("INCR has given %d numbers twice", r.Twice)
 	}
 	return nil
 }

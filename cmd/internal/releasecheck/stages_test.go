@@ -28,7 +28,7 @@ func TestStages(t *testing.T) {
 	}
 	for stage, tests := range map[string]string{
 		"long":     "TestRandom TestScenario TestFoundingModel",
-		"seeds":    "TestRandom TestRandomSites TestRandomScripts TestBank TestSitesBank TestBackups TestEvictionUnderFaults TestLinearizability",
+		"seeds":    "TestRandom TestRandomSites TestRandomScripts TestBank TestSitesBank TestBackups TestEvictionUnderFaults TestLinearizability TestMutualExclusion",
 		"blackbox": "TestNodeKilled TestNodeFrozen TestOfflineUpgrade", // the second has bounds on latency, through helpers
 	} {
 		for test := range strings.FieldsSeq(tests) {

@@ -23,7 +23,7 @@ type bank struct {
 	t            *testing.T
 	c            *Cluster
 	calm         bool // no node fails or stops (exception: requests in flight)
-	serializable bool // no node fails, so transactions are serializable (exception: isolation)
+	serializable bool // there is one site, and at most one fault at a time (exception: two sides)
 
 	mu        sync.Mutex
 	outcomes  map[string]Outcome // of transfers, by their names
@@ -183,7 +183,7 @@ func (b *bank) runScripts(client *Client, name string, rng *rand.Rand) {
 	}
 }
 
-// isWrongAudit judges a read of all accounts of a branch. A restart may fail it, but not tear it.
+// isWrongAudit judges a read of all accounts of a branch. A restart or fault may fail it, but not tear it.
 func (b *bank) isWrongAudit(answered bool, total int) bool {
 	return b.calm && !answered || b.serializable && total != 0
 }
@@ -271,10 +271,10 @@ func (b *bank) check(client *Client) {
 	b.t.Logf("transfers: %v; counted %d, unsure %d", count, b.counted, b.uncertain)
 }
 
-// Cross-slot transactions and scripts are atomic, whatever happens to the nodes. While no node fails they
-// are also serializable, including during clean restarts.
+// Cross-slot transactions and scripts are atomic, whatever happens to the nodes. They are also serializable
+// during clean restarts, and beside one fault at a time.
 func TestBank(t *testing.T) {
-	seeds := []uint64{0, 1, 2, 3}
+	seeds := []uint64{0, 1, 2, 3, 4, 5}
 	if !testenv.IsLong() {
 		seeds = seeds[:3]
 	}
@@ -302,10 +302,11 @@ func runBankSeeds(t *testing.T, draw func(uint64) Sites, seeds []uint64) {
 
 func runBank(t *testing.T, seed uint64, sites Sites) {
 	rng := rand.New(rand.NewPCG(seed, 5))
-	b := &bank{t: t, calm: seed%8 == 0, serializable: seed%8 == 0 || seed%8 == 3, outcomes: map[string]Outcome{}}
+	calm, restarts, oneFault := seed%8 == 0, seed%8 == 3, seed%8 == 4 || seed%8 == 5
 	if sites.Nodes != nil {
-		b.calm, b.serializable = false, false
+		calm, restarts, oneFault = false, false, false
 	}
+	b := &bank{t: t, calm: calm, serializable: calm || restarts || oneFault, outcomes: map[string]Outcome{}}
 	disks, slowest := rng.IntN(2) == 0, 10*time.Millisecond
 	b.c = NewCluster(Options{Seed: seed, Knobs: drawKnobs(seed), SyncLow: slowest / 10, SyncHigh: slowest, WAN: sites.Delay, SuspendAfter: sites.SuspendAfter, Configure: func(_ string, cfg *config.Config) {
 		cfg.Durability = "always"
@@ -329,7 +330,10 @@ func runBank(t *testing.T, seed uint64, sites Sites) {
 			}
 		}
 	}
-	const length = 15 * time.Second
+	length := 15 * time.Second
+	if oneFault {
+		length = time.Minute // for four faults
+	}
 	var clients sync.WaitGroup
 	names := []string{}
 	for n := range 6 {
@@ -341,7 +345,9 @@ func runBank(t *testing.T, seed uint64, sites Sites) {
 	var steps []Step
 	switch {
 	case b.calm:
-	case b.serializable:
+	case oneFault:
+		steps = planSingleFaults(rng, b.c.Names(), length)
+	case restarts:
 		b.restart(length)
 	default:
 		steps = Plan(rng, b.c.Names(), names, length, dense, Chaos{Disks: disks, Held: rng.IntN(2) == 0})

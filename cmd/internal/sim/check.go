@@ -37,7 +37,8 @@ type Rules struct {
 	// Latest: of two consecutive plain writes the later one wins, whichever nodes coordinated
 	// them, because the clocks agree or the owners reach each other (exception: last write).
 	Latest bool
-	// Faultless: nothing failed, so every INCR returns a distinct number (exception: mutual exclusion).
+	// Faultless: nothing failed, so every INCR returns a distinct number. Under faults, [Op.Exclusive] says
+	// which do, since faults that overlap can divide a cluster (exception: two sides).
 	Faultless bool
 	// Home: the keys have a home site, and nobody has taken it by force.
 	Home bool

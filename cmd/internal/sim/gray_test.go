@@ -19,10 +19,9 @@ const sickNode = "eu3"
 // grayFault is a way in which a node fails in part. The black-box tests also have those that block a call into the disk,
 // which would stop virtual time under one of Pebble's locks.
 type grayFault struct {
-	name       string
-	cause      string // what the node says of itself; "": it stays in service
-	duplicates gray.Duplicates
-	begin      func(s *siteRun) (end func())
+	name  string
+	cause string // what the node says of itself; "": it stays in service
+	begin func(s *siteRun) (end func())
 }
 
 // onLinks calls f with each of the other nodes.
@@ -62,14 +61,14 @@ func faultLines(begin, end string) func(*siteRun) func() {
 var death = grayFault{begin: faultLines("crash eu3", "start eu3")}
 
 var grayFaults = []grayFault{
-	{"cannot connect out", "cannot connect to the other", gray.Never, defect(memnet.Defect{Dials: true}, memnet.Defect{})},
-	{"cannot be connected to", "cannot reach it", gray.AtFirst, defect(memnet.Defect{}, memnet.Defect{Dials: true})},
-	{"has lost one peer", "", gray.Throughout, faultLines("cut eu3|eu1", "heal")},
-	{"has lost UDP", "", gray.Never, defect(memnet.Defect{Packets: true}, memnet.Defect{Packets: true})},
-	{"has lost large packets", "", gray.AtFirst, defect(memnet.Defect{Large: true}, memnet.Defect{Large: true})},
-	{"loses packets", "late or lost", gray.AtFirst, defect(memnet.Defect{Loss: 0.1}, memnet.Defect{Loss: 0.1})},
-	{"is late", "late or lost", gray.AtFirst, makeLate},
-	{"is late, and has a client-side cache", "late or lost", gray.AtFirst, func(s *siteRun) func() {
+	{"cannot connect out", "cannot connect to the other", defect(memnet.Defect{Dials: true}, memnet.Defect{})},
+	{"cannot be connected to", "cannot reach it", defect(memnet.Defect{}, memnet.Defect{Dials: true})},
+	{"has lost one peer", "", faultLines("cut eu3|eu1", "heal")},
+	{"has lost UDP", "", defect(memnet.Defect{Packets: true}, memnet.Defect{Packets: true})},
+	{"has lost large packets", "", defect(memnet.Defect{Large: true}, memnet.Defect{Large: true})},
+	{"loses packets", "late or lost", defect(memnet.Defect{Loss: 0.1}, memnet.Defect{Loss: 0.1})},
+	{"is late", "late or lost", makeLate},
+	{"is late, and has a client-side cache", "late or lost", func(s *siteRun) func() {
 		tracking := s.newClient(sickNode)
 		_, err := tracking.Do("CLIENT", "TRACKING", "ON", "BCAST")
 		succeed(s.t, err)
@@ -79,15 +78,15 @@ var grayFaults = []grayFault{
 			tracking.Close()
 		}
 	}},
-	{"flaps", "is ejected", gray.Throughout, func(s *siteRun) func() {
+	{"flaps", "is ejected", func(s *siteRun) func() {
 		cut := func() { s.onLinks(func(other string) { s.Net.Cut(sickNode, other) }) }
 		return gray.Flap(cut, func() { s.Net.Heal() }, 2*time.Second, 2*time.Second)
 	}},
-	{"hangs in syncs", "slow to sync", gray.Never, faultLines("disk eu3 slow 12s", "disk eu3 slow 0s")},
-	{"syncs for a second", "slow to sync", gray.Never, faultLines("disk eu3 slow 1s", "disk eu3 slow 0s")},
-	{"syncs for a tenth of a second", "slow to sync", gray.Never, faultLines("disk eu3 slow 100ms", "disk eu3 slow 0s")},
-	{"is full", "", gray.Never, faultLines("disk eu3 full", "disk eu3 room")},
-	{"runs for a twentieth of the time", "is ejected", gray.Throughout, func(s *siteRun) func() {
+	{"hangs in syncs", "slow to sync", faultLines("disk eu3 slow 12s", "disk eu3 slow 0s")},
+	{"syncs for a second", "slow to sync", faultLines("disk eu3 slow 1s", "disk eu3 slow 0s")},
+	{"syncs for a tenth of a second", "slow to sync", faultLines("disk eu3 slow 100ms", "disk eu3 slow 0s")},
+	{"is full", "", faultLines("disk eu3 full", "disk eu3 room")},
+	{"runs for a twentieth of the time", "is ejected", func(s *siteRun) func() {
 		return gray.Flap(func() { s.Net.Freeze(sickNode) }, func() { s.Net.Thaw(sickNode) }, 950*time.Millisecond, 50*time.Millisecond)
 	}},
 }
@@ -105,7 +104,7 @@ func TestGrayFailure(t *testing.T) {
 				if err := r.Check(dead); err != nil {
 					t.Error(err)
 				}
-				if err := r.CheckDuplicates(f.duplicates); err != nil {
+				if err := r.CheckDuplicates(); err != nil {
 					t.Error(err)
 				}
 				t.Logf("%.2f of the rate beside a dead node, the slowest request takes %v, %d numbers twice", r.Rate/dead.Rate, r.Slowest, r.Twice)

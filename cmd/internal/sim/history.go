@@ -111,7 +111,7 @@ type Op struct {
 	Given        *version.Context // DPut, DDel; nil: none
 	Start, End   time.Duration
 	Strict       bool // enough owners worked for its quorums, and reached each other
-	Exclusive    bool // no fault allowed its slot a second leader
+	Exclusive    bool // its run had one fault at a time
 
 	Outcome Outcome
 	Err     string          // why it is not Acked

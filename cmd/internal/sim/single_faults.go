@@ -32,10 +32,9 @@ const (
 type singleFault struct {
 	begin, end string
 
-	errors     time.Duration // for so long, requests may fail (exception: requests in flight) (exception: partial failure)
-	duplicates time.Duration // for so long, two nodes may lead a slot (exception: mutual exclusion)
-	away       bool          // the node does not serve its own clients
-	sloppy     bool          // fallbacks may vote for owners that others reach (exception: sloppy quorum)
+	errors time.Duration // for so long, requests may fail (exception: requests in flight) (exception: partial failure)
+	away   bool          // the node does not serve its own clients
+	sloppy bool          // fallbacks may vote for owners that others reach (exception: sloppy quorum)
 }
 
 // throughout outlasts a single fault, and the reconnection after it.
@@ -47,11 +46,11 @@ var singleFaults = []singleFault{
 	{begin: "crash NODE stays=50", end: "start NODE", errors: resetNoticed, away: true},
 	{begin: "crash NODE silent", end: "start NODE", errors: silenceNoticed, away: true},
 	{begin: "stop NODE", end: "start NODE", errors: resetNoticed, away: true},
-	{begin: "freeze NODE", end: "thaw NODE", errors: silenceNoticed, duplicates: throughout, away: true},
-	{begin: "cut NODE|OTHERS", end: "heal", errors: silenceNoticed, duplicates: throughout, away: true},
-	{begin: "cut NODE|PEER", end: "heal", errors: gray.Grace, duplicates: throughout, sloppy: true},
-	{begin: "slow NODE EACH 150ms 160ms", end: "slow NODE EACH DELAY", errors: gray.Grace, duplicates: gray.Grace},
-	{begin: "disk NODE slow 1s", end: "disk NODE slow 0s", errors: gray.Grace, duplicates: gray.Grace},
+	{begin: "freeze NODE", end: "thaw NODE", errors: silenceNoticed, away: true},
+	{begin: "cut NODE|OTHERS", end: "heal", errors: silenceNoticed, away: true},
+	{begin: "cut NODE|PEER", end: "heal", errors: gray.Grace, sloppy: true},
+	{begin: "slow NODE EACH 150ms 160ms", end: "slow NODE EACH DELAY", errors: gray.Grace},
+	{begin: "disk NODE slow 1s", end: "disk NODE slow 0s", errors: gray.Grace},
 	{begin: "disk NODE full", end: "disk NODE room", errors: gray.Grace},
 	{begin: "crash NODE; wipe NODE", end: "start NODE", errors: resetNoticed, away: true},
 }
@@ -63,12 +62,12 @@ type outage struct {
 }
 
 // drawSingleFaults returns a run with the default quorums and each of the singleFaults. Odd seeds have three nodes,
-// and even seeds five.
+// and even seeds five. No member is of an older release, since mutual exclusion beside a fault needs all members.
 func drawSingleFaults(seed uint64) Run {
 	other := drawOverlappingFaults(seed)
 	return Run{
 		Seed: seed, Nodes: 5 - 2*int(seed%2), N: 3, R: 2, W: 2, Durability: "always",
-		Placement: other.Placement, Knobs: other.Knobs, SyncHigh: other.SyncHigh, Older: other.Older,
+		Placement: other.Placement, Knobs: other.Knobs, SyncHigh: other.SyncHigh,
 		Rounds: 1, Pace: single, Length: time.Duration(len(singleFaults)) * (single.MaxFault + single.MinGap),
 		Chaos: Chaos{Disks: true, Wipe: true},
 		Load: Workload{
@@ -126,7 +125,7 @@ func (o *Op) meets(s Step, within time.Duration) bool {
 // strict quorums and mutual exclusion, so it must precede the other checks.
 func (c *checker) checkSingleFaults(nodes int, steps []Step, ops []*Op) {
 	for _, o := range ops {
-		var besideFault, mayFail, sloppy, twoLeaders bool
+		var besideFault, mayFail, sloppy bool
 		needsAll := max(o.R, o.W) == c.N
 		for _, s := range steps {
 			f := s.outage
@@ -137,9 +136,8 @@ func (c *checker) checkSingleFaults(nodes int, steps []Step, ops []*Op) {
 			besideFault = besideFault || o.meets(s, single.MinFault)
 			mayFail = mayFail || o.meets(s, f.errors) || needsAll || during && f.away && o.Node == f.node
 			sloppy = sloppy || needsAll || during && f.sloppy && nodes > c.N
-			twoLeaders = twoLeaders || o.meets(s, f.duplicates)
 		}
-		o.Strict, o.Exclusive = !sloppy, !twoLeaders
+		o.Strict, o.Exclusive = !sloppy, true
 		if mayFail {
 			continue
 		}
