@@ -96,3 +96,46 @@ func TestFailingNodeIsNoCutLink(t *testing.T) {
 		}
 	})
 }
+
+// INFO, which has the values of the metrics, shows a relay beside a cut link, and a takeover beside a frozen node.
+func TestLeadershipMetrics(t *testing.T) {
+	inSite(t, 3, nil, func(s *siteRun) {
+		fields := []string{"leader_takeovers", "revoked_terms", "unordered_commands", "relayed_links"}
+		read := func() []int {
+			sums := make([]int, len(fields))
+			for _, node := range []string{"eu1", "eu3"} { // either may be the first to revoke a term
+				for i, field := range fields {
+					n, err := infoNumber(s.client(node), "dynaring_"+field)
+					succeed(s.t, err)
+					sums[i] += n
+				}
+			}
+			return sums
+		}
+		wantGrowth := func(fault string, want ...string) {
+			before := read()
+			s.mustFault(s.t, fault)
+			s.each("eu1", 30, "SET k# 1")
+			s.each("eu1", 30, "INCR k#")
+			time.Sleep(cutNamedAfter)
+			for i, n := range read() {
+				if (n > before[i]) != slices.Contains(want, fields[i]) {
+					s.t.Errorf("after %q, %s has gone from %d to %d", fault, fields[i], before[i], n)
+				}
+			}
+		}
+		s.awaitNoFindings("eu1")
+		wantGrowth("heal")
+
+		s.Net.Cut("eu1", "eu2")
+		time.Sleep(cutNamedAfter)
+		s.each("eu1", 30, "INCR k#")
+		if got, status := read(), s.status("eu3"); !slices.Equal(got, []int{0, 0, 0, 1}) || !hasFinding(status, "go through eu3") {
+			s.t.Errorf("beside a cut link, %v are %v, and eu3 finds %v", fields, got, status.Findings())
+		}
+		s.Net.Heal()
+		s.awaitNoFindings("eu1")
+		wantGrowth("freeze eu2", "leader_takeovers", "revoked_terms", "unordered_commands")
+		s.Net.Thaw("eu2")
+	})
+}

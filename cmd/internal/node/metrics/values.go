@@ -29,7 +29,7 @@ func (v *value) metric() string {
 // text returns the value as INFO shows it.
 func (v *value) text() string { return strconv.FormatFloat(math.Round(v.n*100)/100, 'f', -1, 64) }
 
-// values returns the values of the store, of transactions, and of background work.
+// values returns the values of the store, of transactions, of background work, and of leadership.
 func (m *Collector) values(s *status.Record) []value {
 	cells, mortal := m.Status.Replica.Cells()
 	disk, work := m.Status.Store.Metrics(), m.Status.Coordinator.Stats()
@@ -84,5 +84,9 @@ func (m *Collector) values(s *status.Record) []value {
 		total("collected", s.Tombstones.Collected, "Tombstones and expired cells collected."),
 		total("collection_refused", s.Tombstones.Refused, "Dead cells whose collection a member refused."),
 		now("collection_waiting", float64(s.Tombstones.Waiting), "Dead cells that every member has certified once."),
+		total("leader_takeovers", work.Takeovers, "How often this node has set out to lead slots in place of an absent node."),
+		total("revoked_terms", work.RevokedTerms, "How often this node has had the members revoke another leader's term."),
+		total("unordered_commands", work.Unordered, "Reads and writes that ran without their slot leader's order, once for each key."),
+		now("relayed_links", float64(len(s.Links.Relays)), "Peers to which this node sends commands through another member."),
 	}
 }

@@ -21,6 +21,8 @@ type Links struct {
 	Lost     []string `json:",omitempty"` // it has had no connection to them for settleTime
 	Inbound  []string `json:",omitempty"` // those of Lost that have a steady connection to it
 	Unsteady []string `json:",omitempty"` // its connection to them is too new, or too quiet, for it to be their witness
+
+	Relays map[string]string `json:",omitempty"` // by peer, the member that relays its requests
 }
 
 // linksOf takes the connections in the order of [peer.Peers.Stats].
@@ -62,12 +64,20 @@ func cutLinks(found map[string]Record) []report.CutLink {
 			if found[to].Peers[from] || slices.Contains(s.Links.Inbound, to) {
 				cut = report.CutLink{From: from, To: to, OneWay: true}
 			}
+			cut.Relays = relaysBetween(from, to, found)
 			cuts[ends] = cut
 		}
 	}
 	return slices.SortedFunc(maps.Values(cuts), func(a, b report.CutLink) int {
 		return slices.Compare([]string{a.From, a.To}, []string{b.From, b.To})
 	})
+}
+
+// relaysBetween returns the members that relay requests between two others. Each end chooses its own.
+func relaysBetween(a, b string, found map[string]Record) []string {
+	relays := []string{found[a].Links.Relays[b], found[b].Links.Relays[a]}
+	slices.Sort(relays)
+	return slices.DeleteFunc(slices.Compact(relays), func(name string) bool { return name == "" })
 }
 
 func (s *Record) reachesSteadily(member string) bool {

@@ -99,6 +99,7 @@ func (r *Reporter) Local() Record {
 	}
 	s.DownReasons, s.Silent, s.Failures = r.Mesh.PeerStates(v, s.Peers, r.Now()), r.Mesh.Peers.Silent(v.Alive), r.Failures.All()
 	s.Links = linksOf(r.Mesh.Peers.Stats())
+	s.Links.Relays = r.Coordinator.Relays()
 	assigned := v.Ring.PendingOf(r.Mesh.Self)
 	for _, a := range assigned {
 		s.Pending += a.Range.Len()

@@ -5,13 +5,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // CutLink is two members that have no connection, although a third member reaches both.
 type CutLink struct {
-	From   string `reply:"from"`
-	To     string `reply:"to"`
-	OneWay bool   `reply:"one-way"` // To still reaches From
+	From   string   `reply:"from"`
+	To     string   `reply:"to"`
+	OneWay bool     `reply:"one-way"` // To still reaches From
+	Relays []string `reply:"relays"`  // the members through which the ends that have answered send their commands
 }
 
 // cutFrom returns the other ends of a member's cut links.
@@ -45,23 +48,43 @@ func (s Status) addCutLinks(out *Findings) {
 	for _, k := range groupLinks(bothWays) {
 		where := fmt.Sprintf("between %s and %s", s.peerAddrs(k.who), s.peerAddrs(k.others...))
 		if len(k.others) == 1 {
-			out.do("the link between %s and %s is cut", k.who, k.others[0]).advise("%s", cutAdvice(where))
+			out.do("the link between %s and %s is cut", k.who, k.others[0]).advise("%s", s.cutAdvice(k, where))
 		} else {
-			out.do("the links between %s and each of %s are cut", k.who, strings.Join(k.others, ", ")).advise("%s", cutAdvice(where))
+			out.do("the links between %s and each of %s are cut", k.who, strings.Join(k.others, ", ")).advise("%s", s.cutAdvice(k, where))
 		}
 	}
 	for _, k := range oneWay {
 		where := fmt.Sprintf("from %s to %s", k.who, s.peerAddrs(k.others...))
 		if len(k.others) == 1 {
-			out.do("the link from %s to %s is cut one way", k.who, k.others[0]).advise("%s", cutAdvice(where))
+			out.do("the link from %s to %s is cut one way", k.who, k.others[0]).advise("%s", s.cutAdvice(k, where))
 		} else {
-			out.do("the links from %s to %s are cut one way", k.who, strings.Join(k.others, ", ")).advise("%s", cutAdvice(where))
+			out.do("the links from %s to %s are cut one way", k.who, strings.Join(k.others, ", ")).advise("%s", s.cutAdvice(k, where))
 		}
 	}
 }
 
-func cutAdvice(where string) string {
-	return "these nodes are running, and others reach them. Check the firewalls and routes " + where + ", and stop no node until that is mended"
+// cutAdvice says what some cut links mean for clients, and where to look.
+func (s Status) cutAdvice(k linkGroup, where string) string {
+	effect, meanwhile := "and others reach them", "stop no node"
+	switch relays := s.relaysOf(k); {
+	case s.Protocol < int(peer.VersionTerms):
+		effect = "but two clients can get the same lock or job, because the upgrade from 0.13 is not finished"
+		meanwhile = "stopping " + k.who + " prevents such duplicates"
+	case len(relays) > 0:
+		effect = "and commands between them go through " + strings.Join(relays, ", ")
+	}
+	return fmt.Sprintf("these nodes are running, %s. Check the firewalls and routes %s. Until that is mended, %s", effect, where, meanwhile)
+}
+
+// relaysOf returns the members that relay commands around some cut links.
+func (s Status) relaysOf(k linkGroup) (relays []string) {
+	for _, cut := range s.CutLinks {
+		if slices.ContainsFunc(k.others, func(other string) bool { return newLink(k.who, other) == newLink(cut.From, cut.To) }) {
+			relays = append(relays, cut.Relays...)
+		}
+	}
+	slices.Sort(relays)
+	return slices.Compact(relays)
 }
 
 // peerAddrs lists the addresses at which other nodes connect to some members.
