@@ -1,0 +1,65 @@
+package txn
+
+import (
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/leadership"
+	"github.com/dynaring/dynaring/coordinator/txn/locktable"
+)
+
+// A stamp survives its encoding beside all other optional parts. Without one, nothing is sent that 0.13.0 cannot read.
+func FuzzStamps(f *testing.F) {
+	f.Add(uint64(0), uint64(0), uint64(0), true)
+	f.Add(uint64(1), uint64(2), uint64(0), false)
+	f.Add(uint64(math.MaxUint64), uint64(1<<40), uint64(300), true)
+	f.Fuzz(func(t *testing.T, start, term, revoked uint64, optional bool) {
+		var stamp leadership.Stamp
+		if start != 0 {
+			stamp = leadership.Stamp{Start: start, Term: leadership.Term(term), Revoked: leadership.Term(revoked)}
+		}
+		for _, kind := range []MessageKind{MsgTryLock, msgLockFree, MsgCommit, MsgAbort} {
+			m := Message{Kind: kind, Mark: 3, Slots: []uint16{9, 7}, forWorkspace: optional, asksDisk: optional, stamp: stamp}
+			body := m.append(nil)
+			got, err := DecodeMessage(body)
+			if err != nil || got.stamp != stamp || got.Kind != kind || got.asksDisk != optional || !slices.Equal(got.Slots, m.Slots) {
+				t.Errorf("%+v becomes %+v, %v", m, got, err)
+			}
+			if start == 0 && body[len(m.ID)]&flagStamp != 0 {
+				t.Errorf("a message without a stamp is %x", body)
+			}
+		}
+		for _, state := range []locktable.State{locktable.Granted, locktable.Lost, stateCommitted} {
+			r := Response{State: state, stamp: stamp, term: stamp.Term / 2, sendsDisk: optional, forWorkspace: optional}
+			body := r.append(nil, new(forward.Exec))
+			got, err := DecodeResponse(body, new(forward.Exec))
+			if err != nil || got.stamp != stamp || got.term != r.term || got.State != state {
+				t.Errorf("%+v becomes %+v, %v", r, got, err)
+			}
+			if start == 0 && body[0] == byte(stateWithTerm) {
+				t.Errorf("a response without a stamp is %x", body)
+			}
+		}
+	})
+}
+
+func TestTruncatedStamps(t *testing.T) {
+	t.Parallel()
+	stamp := leadership.Stamp{Start: 1 << 60, Term: 300, Revoked: 200}
+	message := (&Message{Kind: MsgCommit, stamp: stamp}).append(nil)
+	for n := range message {
+		m, err := DecodeMessage(message[:n])
+		if err == nil {
+			t.Errorf("%d of %d bytes are the message %+v", n, len(message), m)
+		}
+	}
+	response := (&Response{State: locktable.Lost, stamp: stamp, term: 300}).append(nil, new(forward.Exec))
+	for n := range response {
+		r, err := DecodeResponse(response[:n], new(forward.Exec))
+		if err == nil {
+			t.Errorf("%d of %d bytes are the response %+v", n, len(response), r)
+		}
+	}
+}

@@ -1,0 +1,91 @@
+package wire
+
+import (
+	"bytes"
+	"math"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
+)
+
+// No usual answer to a copy looks like a revocation, not even one that begins with the same byte.
+func FuzzRevoked(f *testing.F) {
+	for _, term := range []uint64{0, 1, 128, math.MaxUint64} {
+		f.Add(term, int64(0))
+		f.Add(term, int64(128*time.Microsecond))
+	}
+	f.Fuzz(func(t *testing.T, term uint64, took int64) {
+		for _, shadowed := range [][]Shadowed{nil, {{Key: Key{Key: []byte("k")}, Time: 5}}} {
+			usual := AppendApplied(nil, time.Duration(took), shadowed)
+			answer := WithRevoked(term, usual)
+			got, rest := CutRevoked(answer)
+			if got != term || !bytes.Equal(rest, usual) || term == 0 && !bytes.Equal(answer, usual) {
+				t.Errorf("term %d and %x become %x, and then %d and %x", term, usual, answer, got, rest)
+			}
+		}
+	})
+}
+
+func TestRecordInTerm(t *testing.T) {
+	cell, _, _, err := (*version.Cell)(nil).Put(version.Mint{Actor: vclock.Actor{ID: 1}}, version.Write{Value: []byte("v")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := Key{Slot: ring.Slot([]byte("k")), DB: 3, Key: []byte("k")}
+	record := &CommitRecord{ID: TxnID{1}, Cells: []KeyedCell{{Key: key, Cell: cell}}}
+	body := EncodeRecordInTerm(record, math.MaxUint64, 7)
+	plain, start, term := CutRecordTerm(body)
+	if !bytes.Equal(plain, AppendCommitRecord(nil, record)) || start != math.MaxUint64 || term != 7 {
+		t.Errorf("the record is %x, of start %d and term %d", plain, start, term)
+	}
+	for kind, request := range map[uint8][]byte{
+		peer.KindRecordInTerm: body,
+		peer.KindProxy:        Proxied{To: "n2", Kind: peer.KindRecordInTerm, Body: body}.Encode(),
+		peer.KindRelayed:      Relayed{From: "n1", Kind: peer.KindRecordInTerm, Body: body}.Encode(),
+	} {
+		if got := slices.Collect(KeysOf(kind, request)); !reflect.DeepEqual(got, []Key{key}) {
+			t.Errorf("kind %d has the keys %v", kind, got)
+		}
+	}
+}
+
+func TestRelayed(t *testing.T) {
+	for kind, allowed := range map[uint8]bool{peer.KindTxn: true, peer.KindShip: false, peer.KindProxy: false, peer.KindRelayed: false} {
+		want := Relayed{From: "n1", Kind: kind, Body: []byte("body")}
+		body := want.Encode()
+		got, ok := DecodeRelayed(body)
+		if ok != allowed || ok && !reflect.DeepEqual(got, want) {
+			t.Errorf("%+v becomes %+v, %t", want, got, ok)
+		}
+		for n := range len(body) - len(want.Body) {
+			if _, ok := DecodeRelayed(body[:n]); ok {
+				t.Errorf("%d bytes of %+v are accepted", n, want)
+			}
+		}
+	}
+}
+
+// The decoders of terms and of relayed requests survive any bytes.
+func FuzzDecodeTerms(f *testing.F) {
+	f.Add(revokedPrefix)
+	f.Add(EncodeRecordInTerm(new(CommitRecord), 1, 2))
+	f.Add(Relayed{From: "n1", Kind: peer.KindApply}.Encode())
+	f.Fuzz(func(t *testing.T, body []byte) {
+		if _, rest := CutRevoked(body); !bytes.HasSuffix(body, rest) {
+			t.Errorf("the usual answer is %x", rest)
+		}
+		if record, _, term := CutRecordTerm(body); !bytes.HasPrefix(body, record) || len(body) < recordTermBytes && term != 0 {
+			t.Errorf("the record is %x, of term %d", record, term)
+		}
+		r, ok := DecodeRelayed(body)
+		if again, _ := DecodeRelayed(r.Encode()); ok && (again.From != r.From || again.Kind != r.Kind || !bytes.Equal(again.Body, r.Body)) {
+			t.Errorf("%+v becomes %+v", r, again)
+		}
+	})
+}
