@@ -1,0 +1,122 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/txn"
+)
+
+// ticket is the counter from which the tests of terms draw numbers. receipt is in the same slot.
+const ticket, receipt = "{t}ticket", "{t}receipt"
+
+// termRig is a rig in which the first owner leads the ticket's slot, and has given out the number 1.
+type termRig struct {
+	*rig
+	do                    func(n *node, line string) string
+	leader, second, third *node
+}
+
+func withTerms(t *testing.T, nodes int, test func(r *termRig)) {
+	bubble(t, nodes, Options{}, func(base *rig) {
+		r := &termRig{rig: base, do: base.client()}
+		r.leader, r.second, r.third = r.ownersOf(ticket)
+		r.want("the first client", r.draw(r.leader), ":1")
+		time.Sleep(50 * time.Millisecond)
+		test(r)
+	})
+}
+
+func (r *termRig) want(who, got, want string) {
+	r.t.Helper()
+	if got != want {
+		r.t.Errorf("%s gets %q, want %q", who, got, want)
+	}
+}
+
+// draw increments the ticket in one phase.
+func (r *termRig) draw(n *node) string { return r.do(n, "INCR "+ticket) }
+
+// drawWithoutRecord increments the ticket in two phases.
+func (r *termRig) drawWithoutRecord(n *node) string { return r.drawLocked(n, func() {}) }
+
+// drawWithRecord also increments the receipt, and so needs a commit record.
+func (r *termRig) drawWithRecord(n *node) string { return r.drawLocked(n, func() {}, receipt) }
+
+// drawLocked increments the ticket and some more keys in two phases. Only its first run calls beforeCommit.
+func (r *termRig) drawLocked(n *node, beforeCommit func(), more ...string) (reply string) {
+	w := r.watcher(n)
+	err := w.Transact(context.Background(), txn.Options{}, func(*txn.Txn) error {
+		for _, name := range append(more, ticket) {
+			replies, err := w.Ask(context.Background(), requestOf("incr", name))
+			if err != nil {
+				return err
+			}
+			reply = strings.TrimSpace(string(replies[0].Append(nil, w.Proto)))
+		}
+		beforeCommit()
+		beforeCommit = func() {}
+		return nil
+	})
+	if err != nil {
+		return err.Error()
+	}
+	return reply
+}
+
+// drawFunc is one of the methods that draw a number.
+type drawFunc func(*termRig, *node) string
+
+var allDraws = map[string]drawFunc{
+	"one phase": (*termRig).draw, "without a record": (*termRig).drawWithoutRecord, "with a record": (*termRig).drawWithRecord,
+}
+
+// begin starts a client, and returns once that has got as far as it can without a delayed message.
+func (r *termRig) begin(draw drawFunc, n *node) <-chan string {
+	reply := make(chan string, 1)
+	go func() { reply <- draw(r, n) }()
+	time.Sleep(30 * time.Millisecond)
+	return reply
+}
+
+// whileAbsent calls f while all others suspect a node. That node notices nothing, and hears of no revocation.
+func (r *termRig) whileAbsent(n *node, f func()) {
+	r.mu.Lock()
+	usual := r.fate
+	r.suspected = n.name
+	r.fate = func(from, to string, kind uint8) fate {
+		if to == n.name || usual == nil {
+			return fate{loseRequest: to == n.name}
+		}
+		return usual(from, to, kind)
+	}
+	r.mu.Unlock()
+	f()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.suspected, r.fate = "", usual
+}
+
+// cutFromOwners cuts the leader's links to both other owners. r.mu is held, as it is in a function of setFate.
+func (r *termRig) cutFromOwners() {
+	for _, owner := range []*node{r.second, r.third} {
+		r.cuts[[2]string{r.leader.name, owner.name}] = true
+		r.cuts[[2]string{owner.name, r.leader.name}] = true
+	}
+}
+
+func (r *termRig) isOwner(name string) bool {
+	return slices.Contains([]*node{r.leader, r.second, r.third}, r.nodes[name])
+}
+
+// wantAtAnotherOwner checks that a quorum of the two other owners would see a number.
+func (r *termRig) wantAtAnotherOwner(number string) {
+	r.t.Helper()
+	second, third := text(r.second.holds(ticket)), text(r.third.holds(ticket))
+	if second != number && third != number {
+		r.t.Errorf("%s is acknowledged, but the other owners have %s and %s", number, second, third)
+	}
+}

@@ -1,0 +1,352 @@
+package coordinator
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/ring/peer"
+)
+
+// This file tests what packages quorum, txn and route contribute to the rules of package leadership.
+
+// overtaken is the fate of a message that arrives after a takeover, but is answered before any timer would doubt it.
+var overtaken = fate{delay: 100 * time.Millisecond}
+
+// Rule 2: fallbacks, which know nothing, do not replace the owners that only the leader misses.
+func TestUpdateReadsOwnersBesideCutLinks(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 5, func(r *termRig) {
+		r.setFate(func(_, to string, _ uint8) fate { return fate{loseRequest: to != r.third.name} })
+		r.second.write(put(ticket, "10"))
+		time.Sleep(time.Second)
+		r.mu.Lock()
+		r.cutFromOwners()
+		r.mu.Unlock()
+		r.setFate(func(from, _ string, kind uint8) fate {
+			if kind == peer.KindRead && !r.isOwner(from) { // a fallback would ask the owners itself
+				return fate{refuse: peer.ErrUnreachable}
+			}
+			return fate{}
+		})
+		reply := r.begin((*termRig).draw, r.leader)
+		r.setFate(nil)
+		r.want("the client", <-reply, ":11")
+	})
+}
+
+// Rule 2: the links fail between the read and the copies. Hints alone do not acknowledge the update.
+func TestCopiesReachOwnersBesideCutLinks(t *testing.T) {
+	t.Parallel()
+	for name, draw := range allDraws {
+		t.Run(name, func(t *testing.T) {
+			withTerms(t, 5, func(r *termRig) {
+				r.setFate(func(from, _ string, kind uint8) fate {
+					if from != r.leader.name || kind != peer.KindApply {
+						return fate{}
+					}
+					r.cutFromOwners()
+					return fate{refuse: peer.ErrUnreachable}
+				})
+				r.want("the client", draw(r, r.leader), ":2")
+				r.wantAtAnotherOwner("2")
+			})
+		})
+	}
+}
+
+// Rule 2: fallbacks do replace owners that the witnesses miss too.
+func TestFallbacksReplaceAbsentOwners(t *testing.T) {
+	t.Parallel()
+	for name, draw := range allDraws {
+		t.Run(name, func(t *testing.T) {
+			withTerms(t, 5, func(r *termRig) {
+				r.crash(r.second)
+				r.crash(r.third)
+				r.want("the client", draw(r, r.leader), ":2")
+			})
+		})
+	}
+}
+
+// Rule 2: an update waits for an owner that is slower than the fallbacks, and for no longer.
+func TestOwnerIsSlowerThanFallbacks(t *testing.T) {
+	t.Parallel()
+	for name, draw := range allDraws {
+		for _, oneIsDown := range []bool{false, true} {
+			for _, delay := range []time.Duration{3 * time.Millisecond, 150 * time.Millisecond} {
+				t.Run(fmt.Sprint(name, "/down=", oneIsDown, "/", delay), func(t *testing.T) {
+					withTerms(t, 5, func(r *termRig) {
+						r.setDown(r.third.name, oneIsDown)
+						time.Sleep(time.Second)
+						r.setFate(func(_, to string, kind uint8) fate {
+							if r.isOwner(to) && (kind == peer.KindApply || kind == peer.KindRead) {
+								return fate{delay: delay}
+							}
+							return fate{}
+						})
+						began := time.Now()
+						r.want("the client", draw(r, r.leader), ":2")
+						if took := time.Since(began); took > 6*delay+20*time.Millisecond {
+							r.t.Errorf("it has taken %v", took)
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
+// Rule 2: a copy that times out on a silent link is no refusal by its owner.
+func TestSilentLinksAreNoRefusal(t *testing.T) {
+	t.Parallel()
+	for name, draw := range allDraws {
+		for _, noticed := range []time.Duration{peer.SuspectAfter, 2 * peer.SuspectAfter} {
+			t.Run(fmt.Sprint(name, "/", noticed), func(t *testing.T) {
+				withTerms(t, 5, func(r *termRig) {
+					silent := false
+					r.setFate(func(from, to string, kind uint8) fate {
+						silent = silent || kind == peer.KindApply
+						return fate{loseRequest: silent && from == r.leader.name && r.isOwner(to)}
+					})
+					time.AfterFunc(noticed, func() {
+						r.mu.Lock()
+						defer r.mu.Unlock()
+						r.cutFromOwners()
+					})
+					for i := 2; i < 9; i++ {
+						r.want("the client", draw(r, r.leader), fmt.Sprint(":", i))
+						r.wantAtAnotherOwner(fmt.Sprint(i))
+						time.Sleep(100 * time.Millisecond)
+					}
+				})
+			})
+		}
+	}
+}
+
+// Rule 5: an update whose copies arrive after the revocation is uncertain only if the successor has updated its slot.
+func TestLateCopies(t *testing.T) {
+	t.Parallel()
+	direct := func(r *termRig) { r.fateOf(r.leader, overtaken, peer.KindApply) }
+	for name, c := range map[string]struct {
+		draw        drawFunc
+		delayCopies func(*termRig)
+	}{
+		"one phase":        {(*termRig).draw, direct},
+		"without a record": {(*termRig).drawWithoutRecord, direct},
+		"through a relay":  {(*termRig).draw, (*termRig).delayCopiesAtRelay},
+	} {
+		t.Run(name+"/updated slot", func(t *testing.T) {
+			withTerms(t, 3, func(r *termRig) {
+				c.delayCopies(r)
+				reply := r.begin(c.draw, r.leader)
+				r.whileAbsent(r.leader, func() { r.want("the successor's client", r.draw(r.second), ":2") })
+				code, _, _ := strings.Cut(<-reply, " ")
+				r.want("the old leader's client", code, "UNCERTAIN")
+			})
+		})
+		t.Run(name+"/quiet slot", func(t *testing.T) {
+			withTerms(t, 3, func(r *termRig) {
+				c.delayCopies(r)
+				term, reply := r.leader.Leadership.Term(), r.begin(c.draw, r.leader)
+				r.whileAbsent(r.leader, func() { r.do(r.second, "INCR "+r.keyLedBy(r.second)) })
+				r.want("the old leader's client", <-reply, ":2")
+				if r.leader.Leadership.Term() == term {
+					r.t.Error("the answers to its copies have not ended the leader's term")
+				}
+				r.want("the next client", r.draw(r.second), ":3")
+			})
+		})
+	}
+}
+
+// delayCopiesAtRelay lets only that copy of the leader arrive which the third owner relays to the second.
+func (r *termRig) delayCopiesAtRelay() {
+	r.cut(r.leader.name, r.second.name, true)
+	time.Sleep(time.Second)
+	r.want("the question for the relay", r.leader.RelayTo(r.second.name), r.third.name)
+	r.setFate(func(from, _ string, kind uint8) fate {
+		if kind == peer.KindApply && from == r.third.name {
+			return overtaken
+		}
+		return fate{loseRequest: kind == peer.KindApply && from == r.leader.name}
+	})
+}
+
+// Rule 6: a transaction whose record all members refuse runs again, and its client sees no error.
+func TestRefusedRecordRunsAgain(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		r.fateOf(r.leader, overtaken, peer.KindCommitRecord)
+		reply := r.begin((*termRig).drawWithRecord, r.leader)
+		r.whileAbsent(r.leader, func() { r.want("the successor's client", r.draw(r.second), ":2") })
+		r.want("the old leader's client", <-reply, ":3")
+		r.want("a reader of the receipt", r.do(r.second, "GET "+receipt), "$1 1")
+	})
+}
+
+// Rule 6: no revocation could stop a record that only its coordinator has.
+func TestCoordinatorStoresItsRecordLast(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		r.crash(r.third) // so the quorum needs the coordinator's copy
+		r.fateOf(r.leader, overtaken, peer.KindCommitRecord)
+		reply := r.begin((*termRig).drawWithRecord, r.leader)
+		if r.leader.replica.CommitRecords().Len() > 0 {
+			r.t.Error("the coordinator has the only copy of its record")
+		}
+		r.want("the client", <-reply, ":2")
+	})
+}
+
+// Rule 6: a record that arrives after its coordinator has given up does not commit behind later updates.
+func TestAbandonedRecordIsRefused(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		const delay = 10 * time.Second
+		r.fateOf(r.third, fate{delay: delay}, peer.KindCommitRecord)
+		r.want("the first client", r.drawWithRecord(r.third), txn.ErrUncertain.Error())
+		r.setFate(nil)
+		time.Sleep(2 * txn.LockLease)
+		r.want("the next client", r.draw(r.leader), ":2")
+		time.Sleep(2 * delay)
+		r.want("a reader of the receipt", r.do(r.second, "GET "+receipt), "$-1")
+	})
+}
+
+// Rule 7: a leader that does not know that it was replaced still renews its locks. They no longer count.
+func TestLocksOfRevokedLeader(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		reply := r.drawLocked(r.third, func() {
+			r.whileAbsent(r.leader, func() { r.want("the successor's client", r.draw(r.second), ":2") })
+		})
+		r.want("the transaction", reply, ":3")
+	})
+}
+
+// Rule 8: an update has read its key, and waits for a lock. The lock's transaction commits without the leader, so the
+// update has to read again.
+func TestUpdateBehindLostLock(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		var waiter <-chan string
+		reply := r.drawLocked(r.third, func() {
+			r.setFate(func(_, to string, kind uint8) fate {
+				if to == r.leader.name && kind != peer.KindLeadership {
+					return fate{refuse: peer.ErrUnreachable}
+				}
+				return fate{}
+			})
+			time.Sleep(txn.LockLease / 2)
+			waiter = r.begin((*termRig).draw, r.leader)
+		}, receipt)
+		r.want("the transaction", reply, ":2")
+		r.want("the update", <-waiter, ":3")
+	})
+}
+
+// Rule 8: the leader has ended a lock long before its lease. No term is revoked, so only the barrier warns the coordinator.
+func TestLocksAreRenewedAfterBarrier(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		reply := r.drawLocked(r.third, func() {
+			r.disconnect(r.leader.name, r.third.name, peer.Gone)
+			time.Sleep(txn.LockLease / 8)
+			r.cut(r.leader.name, r.third.name, false)
+			r.want("the update", r.draw(r.leader), ":2")
+		})
+		r.want("the transaction", reply, ":3")
+	})
+}
+
+// Rule 4: the leader crashes during another node's long commit. Its successor waits with that commit's slot, and no other.
+func TestLongCommitHoldsUpOnlyItsSlots(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		const delay = 700 * time.Millisecond
+		r.fateOf(r.third, fate{delay: delay}, peer.KindCommitRecord)
+		reply := r.begin((*termRig).drawWithRecord, r.third)
+		r.crash(r.leader)
+		began, sameSlot := time.Now(), r.begin((*termRig).draw, r.second)
+		r.want("a client of another slot", r.do(r.second, "INCR "+r.keyLedBy(r.leader)), ":1")
+		if took := time.Since(began); took > delay/2 {
+			r.t.Errorf("another slot has waited for %v", took)
+		}
+		r.want("the transaction", <-reply, ":2")
+		r.want("a client of the same slot", <-sameSlot, ":3")
+	})
+}
+
+// The leader has committed, and its answer is lost in the coordinator's hiccup. The leader's next update has seen the commit,
+// so that is not uncertain.
+func TestUnansweredCommitSucceeds(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		loseAnswer := func() { r.fateOf(r.third, fate{cut: true, delay: overtaken.delay}, peer.KindTxn) }
+		reply := r.begin(func(r *termRig, n *node) string { return r.drawLocked(n, loseAnswer) }, r.third)
+		r.setFate(nil)
+		time.Sleep(overtaken.delay)
+		r.whileAbsent(r.third, func() {
+			r.do(r.leader, "INCR "+r.keyLedBy(r.leader)) // a new claim, which revokes the coordinator's term
+			r.want("the update", r.draw(r.leader), ":3")
+		})
+		r.want("the transaction", <-reply, ":2")
+	})
+}
+
+// A node without a witness gets no term. That is enough at W = 1, and only there.
+func TestLoneNodeUpdatesAtW1(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, Options{R: 1}, func(r *rig) {
+		n, began := r.nodes["n1"], time.Now()
+		r.setDown(n.name, true)
+		got, err := n.runW(1, command.RMW, "INCR", "k")
+		if took := time.Since(began); got != "1" || err != nil || took >= route.PollInterval {
+			t.Errorf("at W = 1: %q, %v, after %v", got, err, took)
+		}
+		_, err = n.runW(2, command.RMW, "INCR", "k")
+		if stored := text(n.holds("k")); err == nil || stored != "1" {
+			t.Errorf("at W = 2: %v, and the key is %s", err, stored)
+		}
+		if s := n.Stats(); s.Unordered != 1 || s.Takeovers != 0 || s.RevokedTerms != 0 {
+			t.Errorf("%d unordered keys, %d takeovers, %d revoked terms", s.Unordered, s.Takeovers, s.RevokedTerms)
+		}
+	})
+}
+
+// The counters stay at 0 beside a cut link, and count one takeover however many slots it covers.
+func TestLeadershipCounters(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		type counters struct{ takeovers, revokedTerms, unordered uint64 }
+		check := func(when string, want counters, commands ...string) {
+			for _, line := range commands {
+				r.do(r.second, line)
+			}
+			var got counters
+			for _, n := range r.nodes {
+				s := n.Stats()
+				got = counters{got.takeovers + s.Takeovers, got.revokedTerms + s.RevokedTerms, got.unordered + s.Unordered}
+			}
+			if got != want {
+				t.Errorf("%s: %+v, want %+v", when, got, want)
+			}
+		}
+		get, set, incr := "GET "+ticket, "SET "+receipt+" 1", "INCR "+ticket
+		check("without a fault", counters{}, get, set, incr)
+		r.cut(r.second.name, r.leader.name, true)
+		r.cut(r.leader.name, r.second.name, true)
+		time.Sleep(time.Second)
+		check("beside a cut link", counters{}, get, set, incr)
+		r.crash(r.leader)
+		time.Sleep(time.Second)
+		check("before the takeover", counters{unordered: 2}, get, set)
+		check("after the takeover", counters{1, 1, 2}, incr, "INCR "+r.keyLedBy(r.second), get, set)
+	})
+}
