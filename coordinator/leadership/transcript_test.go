@@ -1,0 +1,163 @@
+package leadership
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+)
+
+// TestTranscripts replays the files in testdata/transcripts. Their commands are:
+//
+//	cluster members=ABC owners=ABC [leader=A]     starts the nodes; the leader has both slots, 0 and 1
+//	update at=A [slot=1] [coordinator=B [record]] begins the next update, in two phases if it has a coordinator
+//	run [hold=1]                                  lets all happen that can, except the steps of one update
+//	pause node=A, isolate node=A                  has a node fail
+//	cut links=(AB,AC), partition sides=(AB,CD)    has links fail
+//	heal [lose]                                   ends the fault, and may lose the messages that it has held up
+//	restart node=A                                replaces a node's process
+//	connect node=A peer=B                         gives a node a new connection
+//	ring members=ABC owners=ABC nodes=AB          has some nodes learn a ring
+//	recall node=A                                 fires a node's timer for outsiders
+//	status                                        shows each node's term and slots
+func TestTranscripts(t *testing.T) {
+	t.Parallel()
+	datadriven.Walk(t, "testdata/transcripts", func(t *testing.T, path string) {
+		var s transcript
+		datadriven.RunTest(t, path, s.execute)
+		s.checkSnapshots(t)
+	})
+}
+
+// transcript is the state of one file.
+type transcript struct {
+	*world
+	paused nodeSet
+}
+
+// arguments are those of one command.
+type arguments struct {
+	t *testing.T
+	*datadriven.TestData
+}
+
+func (a arguments) text(key string) (value string) {
+	a.MaybeScanArgs(a.t, key, &value)
+	return value
+}
+
+func (a arguments) number(key string) (value int) {
+	a.MaybeScanArgs(a.t, key, &value)
+	return value
+}
+
+func (a arguments) list(key string) (values []string) {
+	a.ScanArgs(a.t, key, &values)
+	return values
+}
+
+func (a arguments) node(key string) nodeID { return idOf(a.text(key)) }
+func (a arguments) ring() testRing         { return ringOf(a.text("members"), a.list("owners")...) }
+
+func (s *transcript) execute(t *testing.T, d *datadriven.TestData) string {
+	args := arguments{t, d}
+	if d.Cmd == "cluster" {
+		s.world = newWorld(&scenario{rings: []testRing{args.ring()}, leader: args.text("leader"), maxTries: 4}, newSnapshots())
+		return ""
+	}
+	s.trace = new(strings.Builder)
+	switch d.Cmd {
+	case "update":
+		s.beginUpdate(args)
+	case "run":
+		s.run(updateID(args.number("hold")))
+	case "pause":
+		s.fault, s.down, s.paused = failing(args.text("node")), true, nodesOf(args.text("node"))
+	case "isolate":
+		s.fault, s.down = failing(args.text("node")), true
+	case "cut":
+		s.fault, s.down = cut(args.list("links")...), true
+	case "partition":
+		s.fault, s.down = partition(args.list("sides")[0], args.list("sides")[1]), true
+	case "heal":
+		s.heal(args.HasArg("lose"))
+	case "restart":
+		s.left.restarts++
+		s.play(move{do: (*world).restart, node: args.node("node")})
+	case "connect":
+		s.play(move{do: (*world).reconnect, node: args.node("node"), peer: args.node("peer")})
+	case "ring":
+		s.changeRing(args.ring(), nodesOf(args.text("nodes")))
+	case "recall":
+		s.left.recalls++
+		s.play(move{do: (*world).recall, node: args.node("node")})
+	case "status":
+		s.sayStatus()
+	default:
+		d.Fatalf(t, "unknown command %q", d.Cmd)
+	}
+	return s.trace.String()
+}
+
+func (s *transcript) beginUpdate(args arguments) {
+	p := at(args.text("at"))
+	switch {
+	case args.HasArg("record"):
+		p = commit(withRecord, args.text("coordinator"), args.text("at"))
+	case args.HasArg("coordinator"):
+		p = commit(withoutRecord, args.text("coordinator"), args.text("at"))
+	}
+	s.plans = append(s.plans, p.inSlot(uint16(args.number("slot"))))
+	s.play(move{do: (*world).start, update: updateID(len(s.plans))})
+}
+
+// run plays the fair moves. Only the command "ring" lets a node learn a ring.
+func (s *transcript) run(held updateID) {
+	mayHappen := func(m move) bool { return !s.paused.has(m.node) && (held == 0 || m.update != held) }
+	for range maxSteps {
+		var o offers
+		s.offerReturns(&o)
+		s.offerUpdates(&o)
+		s.offerCalls(&o)
+		s.offerStarts(&o)
+		next := slices.IndexFunc(o.fair, mayHappen)
+		if next < 0 {
+			return
+		}
+		s.play(o.fair[next])
+	}
+	s.say("and so on")
+}
+
+func (s *transcript) heal(losesMessages bool) {
+	s.down, s.paused = false, 0
+	if losesMessages {
+		s.calls = slices.DeleteFunc(s.calls, func(c call) bool { return c.stage != serving && (c.timedOut || c.unheeded) })
+	}
+}
+
+func (s *transcript) changeRing(r testRing, nodes nodeSet) {
+	if r != s.rings[s.newestRing] {
+		s.rings = append(s.rings, r)
+		s.play(move{do: (*world).publishRing})
+	}
+	for n := range nodes.all {
+		s.play(move{do: (*world).learnRing, node: n})
+	}
+}
+
+func (s *transcript) sayStatus() {
+	for n := range s.all.all {
+		s.say("%v is in term %d, and leads %s", n, s.terms(n).Own, describeSlots(slices.Collect(s.nodes[n].open.all)))
+	}
+}
+
+// checkSnapshots fails if a step has changed a machine other than its own, through something that clone shares.
+func (s *transcript) checkSnapshots(t *testing.T) {
+	for print, frozen := range s.snapshots.byPrint {
+		if fingerprint(frozen.Machine) != print {
+			t.Fatalf("a snapshot of %s has changed", frozen.self)
+		}
+	}
+}

@@ -1,0 +1,305 @@
+package leadership
+
+import "slices"
+
+// This file runs updates. Each reads a quorum, stores itself with all that it has seen, and follows rule 5.
+
+// updateID numbers the updates from 1. It is also the ID of their claims.
+type updateID uint8
+
+// plan says how an update runs.
+type plan struct {
+	protocol            protocol
+	coordinator, leader nodeID
+	slot                uint16
+}
+
+type protocol uint8
+
+const (
+	onePhase protocol = iota
+	withoutRecord
+	withRecord
+)
+
+// at plans an update in one phase.
+func at(leader string) plan { return plan{onePhase, idOf(leader), idOf(leader), 0} }
+
+// commit plans a transaction.
+func commit(p protocol, coordinator, leader string) plan {
+	return plan{p, idOf(coordinator), idOf(leader), 0}
+}
+
+func (p plan) inSlot(slot uint16) plan {
+	p.slot = slot
+	return p
+}
+
+// update is the progress of a plan.
+type update struct {
+	term    Term // the coordinator's
+	ring    int
+	stage   stage
+	tries   uint8
+	entered bool // the leader's gate counts it
+	seen    updateSet
+	holders nodeSet // have stored a copy
+	marked  nodeSet // of those, the ones that had revoked the term
+	decided bool    // a client has its reply, or a node has its commit record
+	transaction
+}
+
+type stage uint8
+
+const (
+	idle stage = iota
+	claiming
+	prepared // it has read the key
+	recording
+	copying
+	confirming
+	over
+)
+
+func (u update) isUnderWay() bool { return u.stage != idle && u.stage != over }
+
+func (w *world) update(id updateID) (*update, plan) { return &w.updates[id-1], w.plans[id-1] }
+
+func (w *world) updateIDs(yield func(updateID) bool) {
+	for i := range w.plans {
+		if !yield(updateID(i + 1)) {
+			return
+		}
+	}
+}
+
+func (w *world) updatesOf(slot uint16) (some updateSet) {
+	for id := range w.updateIDs {
+		if _, p := w.update(id); p.slot == slot {
+			some |= setOf(id)
+		}
+	}
+	return some
+}
+
+// slotsWhere returns the slots of some updates.
+func (w *world) slotsWhere(is func(*update, plan) bool) (slots slotSet) {
+	for id := range w.updateIDs {
+		if u, p := w.update(id); is(u, p) {
+			slots |= setOf(p.slot)
+		}
+	}
+	return slots
+}
+
+func (w *world) slotsInUse(n nodeID) slotSet {
+	return w.slotsWhere(func(u *update, p plan) bool { return u.entered && p.leader == n })
+}
+
+func (w *world) offerStarts(o *offers) {
+	for id := range w.updateIDs {
+		u, p := w.update(id)
+		isMember := w.ringAt(p.coordinator).members.has(p.coordinator) && w.ringAt(p.leader).members.has(p.leader)
+		if u.stage != idle || u.tries >= w.maxTries || !isMember || p.protocol != onePhase && w.isLocked(p) {
+			continue
+		}
+		isInVain := w.isIsolated(p.leader) && u.tries > 0
+		o.add(w.connects(p.coordinator, p.leader) && !isInVain, move{do: (*world).start, node: p.coordinator, update: id})
+	}
+}
+
+func (w *world) offerUpdates(o *offers) {
+	for id := range w.updateIDs {
+		u, p := w.update(id)
+		switch {
+		case p.protocol != onePhase:
+			w.offerCommit(o, id)
+		case u.stage == prepared && !w.isLocked(p):
+			o.add(true, move{do: (*world).storeAtLeader, node: p.leader, update: id})
+		}
+		if u.stage == copying {
+			w.offerCopies(o, id)
+		}
+	}
+}
+
+// offerCopies lets an update give up only if its coordinator is the node that fails. Others have relays.
+func (w *world) offerCopies(o *offers, id updateID) {
+	u, p := w.update(id)
+	owners := w.rings[u.ring].ownersOf(p.slot) &^ u.holders
+	if !u.lacksLeader {
+		owners &^= setOf(p.leader)
+	}
+	for owner := range owners.all {
+		o.add(w.connects(p.coordinator, owner), move{do: (*world).storeCopy, node: p.coordinator, peer: owner, update: id})
+	}
+	if w.fault.mayGiveUp.has(p.coordinator) {
+		o.add(w.down, move{do: (*world).giveUp, node: p.coordinator, update: id})
+	}
+}
+
+// start begins an update, or its next try. The claims of earlier updates are older.
+func (w *world) start(m move) {
+	u, p := w.update(m.update)
+	*u = update{stage: claiming, tries: u.tries + 1, term: w.terms(p.coordinator).Own, ring: w.nodes[p.coordinator].ring}
+	w.say("update %d begins at %v", m.update, p.coordinator)
+	if p.protocol != onePhase {
+		w.lock(m.update)
+	}
+	if w.nodes[p.leader].open.has(p.slot) {
+		w.opened(m.update)
+		return
+	}
+	w.step(p.leader, Acquire{ID: ID(m.update), Slots: Slots{p.slot}, Since: int64(m.update)})
+}
+
+// opened lets an update through the gate. It reads at once, because a later read could only see more.
+func (w *world) opened(id updateID) {
+	if id == 0 || w.updates[id-1].stage != claiming {
+		return
+	}
+	u, p := w.update(id)
+	terms := w.terms(p.leader)
+	w.nodes[p.leader].updatedIn[p.slot] = terms.Epoch
+	u.stage, u.entered, u.seen = prepared, true, w.readQuorum(p)
+	if w.trace != nil {
+		w.say("update %d reads a quorum, and sees %v", id, describeUpdates(u.seen))
+	}
+	if p.protocol != onePhase {
+		w.prepare(id)
+		return
+	}
+	u.term, u.ring = terms.Own, w.nodes[p.leader].ring
+	if !w.isLocked(p) {
+		w.storeAtLeader(move{update: id})
+	}
+}
+
+// readQuorum returns the updates that a leader sees whichever quorum answers.
+func (w *world) readQuorum(p plan) (seen updateSet) {
+	r := w.ringAt(p.leader)
+	for id := range w.updatesOf(p.slot).all {
+		holders := w.holdersOf(id)
+		if holders.has(p.leader) || !r.isQuorum(p.slot, w.all&^holders, w.absentAt(p.leader)) {
+			seen |= setOf(id)
+		}
+	}
+	return seen
+}
+
+func (w *world) holdersOf(id updateID) (holders nodeSet) {
+	for n := range w.all.all {
+		if w.nodes[n].copies.has(id) {
+			holders |= setOf(n)
+		}
+	}
+	return holders
+}
+
+func (w *world) store(n nodeID, id updateID) { w.nodes[n].copies |= setOf(id) | w.updates[id-1].seen }
+
+// storeAtLeader runs an update in one phase, unless its term has ended while it waited for a lock.
+func (w *world) storeAtLeader(m move) {
+	u, p := w.update(m.update)
+	if u.term != w.terms(p.leader).Own {
+		w.say("update %d is handed back: its term has ended", m.update)
+		w.retry(m.update)
+		return
+	}
+	u.seen |= w.nodes[p.leader].copies & w.updatesOf(p.slot)
+	u.stage, u.holders = copying, setOf(p.leader)
+	w.store(p.leader, m.update)
+	w.judgeQuorum(m.update)
+}
+
+func (w *world) retry(id updateID) { w.updates[id-1] = update{tries: w.updates[id-1].tries} }
+
+// storeCopy has an owner store a copy, and answer with what it has revoked.
+func (w *world) storeCopy(m move) {
+	u, p := w.update(m.update)
+	w.store(m.peer, m.update)
+	u.holders |= setOf(m.peer)
+	revoked := w.terms(m.peer).Revoked(p.coordinator.String())
+	if revoked >= u.term {
+		u.marked |= setOf(m.peer)
+		w.say("%v stores update %d, and answers that term %d is revoked", m.peer, m.update, revoked)
+	} else {
+		w.say("%v stores update %d", m.peer, m.update)
+	}
+	w.hear(p.coordinator, m.peer, Stamp{Revoked: revoked})
+	w.judgeQuorum(m.update)
+}
+
+// hear gives a node the Stamp of a peer's message.
+func (w *world) hear(n, from nodeID, s Stamp) {
+	if n != from && w.terms(n).IsNews(from.String(), s) {
+		w.step(n, Heard{From: from.String(), Stamp: s})
+	}
+}
+
+// judgeQuorum is rule 5.
+func (w *world) judgeQuorum(id updateID) {
+	u, p := w.update(id)
+	r, absent := w.rings[u.ring], w.absentAt(p.coordinator)
+	switch {
+	case !r.isQuorum(p.slot, u.holders, absent), !u.holders.has(p.leader) && !u.lacksLeader:
+	case p.protocol == withRecord, !u.lacksLeader && r.isQuorum(p.slot, u.holders&^u.marked, absent):
+		w.acknowledge(id)
+	default:
+		question := Confirm{ID: ID(id), Slots: Slots{p.slot}, Term: u.term}
+		if p.leader != p.coordinator && !u.lacksLeader {
+			question.Leader = p.leader.String()
+		}
+		u.stage = confirming
+		w.step(p.coordinator, question)
+	}
+}
+
+// finished takes the outcome of a claim that has failed, or of a Confirm.
+func (w *world) finished(id updateID, f Finish) {
+	if id == 0 {
+		return
+	}
+	switch u, p := w.update(id); {
+	case u.stage == claiming:
+		w.say("update %d does not get its slot: %v", id, f.Result)
+		w.retry(id)
+	case u.stage == confirming && slices.Contains(f.Slots, p.slot):
+		w.count(foundMissed)
+		w.say("update %d is UNCERTAIN", id)
+		w.end(id)
+	case u.stage == confirming:
+		w.count(confirmed)
+		w.acknowledge(id)
+	}
+}
+
+func (w *world) acknowledge(id updateID) {
+	w.say("update %d is acknowledged", id)
+	w.updates[id-1].decided = true
+	for n := range w.all.all {
+		w.nodes[n].records &^= setOf(id)
+	}
+	w.end(id)
+}
+
+// giveUp ends an update that has waited too long for its quorum.
+func (w *world) giveUp(m move) {
+	u, p := w.update(m.update)
+	w.say("update %d is UNCERTAIN: it has no quorum", m.update)
+	if p.protocol != onePhase {
+		w.step(p.coordinator, Abandon{u.term})
+	}
+	w.end(m.update)
+}
+
+// end keeps only what can still matter, so that more states are equal. A lock stays until its leader releases it.
+func (w *world) end(id updateID) {
+	u := &w.updates[id-1]
+	ended := update{stage: over, seen: u.seen, decided: u.decided}
+	ended.locked, ended.entered = u.locked, u.locked
+	if u.stage == recording {
+		ended.term, ended.start, ended.unasked = u.term, u.start, u.unasked
+	}
+	*u = ended
+}
