@@ -18,14 +18,15 @@
 //
 // [Coordinator] only wires these. Each may import those below it, and none above.
 //
-//	txn       slot locks, two-phase commit, slot leadership, recovery
-//	keyspace  scanning, counting and sweeping all keys; expiry notifications, with activeexpiry
-//	blocking  the wait queues of blocking commands, whose logic is in waitq
-//	coalesce  merging the batches of concurrent clients, with batcher
-//	forward   running a command on another node
-//	quorum    reads at R and writes at W: sloppy quorum, hints, read repair
-//	route     choosing nodes; their health and latency; admission control; errors
-//	command   what each command does to its cell
+//	txn         slot locks, two-phase commit, recovery
+//	keyspace    scanning, counting and sweeping all keys; expiry notifications, with activeexpiry
+//	blocking    the wait queues of blocking commands, whose logic is in waitq
+//	coalesce    merging the batches of concurrent clients, with batcher
+//	forward     running a command on another node
+//	quorum      reads at R and writes at W: sloppy quorum, hints, read repair
+//	leadership  who leads a slot: witnesses, terms and takeovers; its driver runs it in a node
+//	route       choosing nodes; their health and latency; relays; admission control; errors
+//	command     what each command does to its cell
 //
 // Two features that work across nodes have their folders here: backup and eviction.
 //

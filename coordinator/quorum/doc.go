@@ -32,6 +32,7 @@
 //	read_node.go        reading one node, without a quorum
 //	large.go            reads of cells that are too large to be sent
 //	reroute.go          reading again when a read meets a change of owners
+//	fence.go            which updates are uncertain, because the slot's next leader may have missed them
 //	ordered_read.go     [Leader.Read]: a read whose quorum includes the slot's leader
 //	unit.go             reading several keys of a slot at one moment
 //	repair.go           read repair; monotonic.go completes it for WATCH
@@ -52,7 +53,8 @@
 // node is asked once, so acknowledgements come from distinct nodes. Those of fallbacks count only beside
 // those of all remaining owners: a busy owner is never given up. A pending owner is sent the
 // cells too, but has no vote. After W is reached, fallbacks still get hints in the background for
-// owners that fail. For a forwarded command, an owner is first tried through the command's origin.
+// owners that fail. For a forwarded command, an owner is first tried through the command's origin. For a
+// read-modify-write, a fallback counts only in place of an owner that is absent, or that refuses (fence.go).
 //
 // A read likewise asks fallbacks only if fewer than R owners are left. A hint is as good as an
 // owner's copy, but only an owner can say that there is no cell.

@@ -1,7 +1,7 @@
 // Package txn is the transaction engine. MULTI, multi-key commands, blocking pops, scripts and MIGRATE
 // all enter it through [Run]. A pipeline's MSETs and DELs of one slot enter together, through [CommitUnits].
-// docs/design/transactions.md describes the protocols, and each failure. The files in
-// coordinator/testdata/traces show their messages, one by one.
+// docs/design/transactions.md describes the protocols, and each failure; docs/design/leadership.md says who
+// leads a slot. The files in coordinator/testdata/traces show the messages, one by one.
 //
 // Begin with attempt, in engine.go: it locks, runs, prepares and commits. Each file below calls only into later ones,
 // except where the engine enters itself: a merged commit is a [Run], a leader runs shipped scripts within a prepare, and a node
