@@ -1,8 +1,10 @@
 package coordinator
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -348,5 +350,52 @@ func TestLeadershipCounters(t *testing.T) {
 		time.Sleep(time.Second)
 		check("before the takeover", counters{unordered: 2}, get, set)
 		check("after the takeover", counters{1, 1, 2}, incr, "INCR "+r.keyLedBy(r.second), get, set)
+	})
+}
+
+// Rule 7: a transaction that only reads has lost its lock between two reads. It runs again, and sees no half of a transaction.
+func TestReaderChecksItsLocks(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		other := r.keyLedBy(r.second)
+		r.do(r.second, "SET "+other+" 1")
+		betweenReads := sync.OnceFunc(func() {
+			r.whileAbsent(r.leader, func() {
+				r.draw(r.second)
+				r.do(r.second, "INCR "+other)
+			})
+		})
+		var seen []string
+		w := r.watcher(r.third)
+		err := w.Transact(context.Background(), txn.Options{}, func(*txn.Txn) error {
+			seen = nil
+			for _, name := range []string{ticket, other} {
+				replies, err := w.Ask(context.Background(), requestOf("get", name))
+				if err != nil {
+					return err
+				}
+				seen = append(seen, strings.Fields(string(replies[0].Append(nil, w.Proto)))[1])
+				betweenReads()
+			}
+			return nil
+		})
+		r.want("the reader", fmt.Sprint(seen, err), "[2 2] <nil>")
+	})
+}
+
+// Of two members neither has a witness, so neither replaces the other. A coordinator need not wait with its record.
+func TestTwoNodesStoreRecordTogether(t *testing.T) {
+	t.Parallel()
+	bubble(t, 2, Options{}, func(base *rig) {
+		r := &termRig{rig: base, do: base.client()}
+		n := r.nodes["n1"]
+		r.want("the first client", r.drawWithRecord(n), ":1")
+		time.Sleep(time.Second)
+		r.fateOf(n, overtaken, peer.KindCommitRecord)
+		reply := r.begin((*termRig).drawWithRecord, n)
+		if n.replica.CommitRecords().Len() != 1 {
+			r.t.Error("the coordinator waits for the other node's copy")
+		}
+		r.want("the client", <-reply, ":2")
 	})
 }

@@ -18,7 +18,7 @@ import (
 var hiccups = []struct {
 	name    string
 	lengths []time.Duration
-	ownKeys bool // two nodes may lead a slot for a moment: TestBypassedLeaderGivesNoNumberTwice has the shared keys
+	ownKeys bool // an update of a shared key can be uncertain: TestBypassedLeaderGivesNoNumberTwice has those
 	run     func(s *siteRun, length time.Duration)
 }{
 	{"one pauses", gray.Lengths, false, (*siteRun).pause},
