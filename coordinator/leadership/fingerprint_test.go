@@ -24,10 +24,16 @@ type transition struct {
 type snapshots struct {
 	byPrint     map[uint64]*snapshot
 	transitions map[[2]uint64]transition // by the fingerprints of the machine and the event
+	origins     map[origin][maxNodes]node
+	forgets     bool // A random walk meets few states twice, so it saves the fingerprints.
 }
 
 func newSnapshots() *snapshots {
-	return &snapshots{map[uint64]*snapshot{}, map[[2]uint64]transition{}}
+	return &snapshots{
+		byPrint:     map[uint64]*snapshot{},
+		transitions: map[[2]uint64]transition{},
+		origins:     map[origin][maxNodes]node{},
+	}
 }
 
 func (s *snapshots) freeze(m *Machine) *snapshot {
@@ -40,6 +46,10 @@ func (s *snapshots) freeze(m *Machine) *snapshot {
 
 // step is [Machine.Step] on a copy.
 func (s *snapshots) step(before *snapshot, e Event) transition {
+	if s.forgets {
+		m := before.clone()
+		return transition{&snapshot{Machine: m}, m.Step(e)}
+	}
 	key := [2]uint64{before.print, fingerprint(e)}
 	t, ok := s.transitions[key]
 	if !ok {

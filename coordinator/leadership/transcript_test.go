@@ -1,6 +1,7 @@
 package leadership
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"testing"
@@ -12,14 +13,16 @@ import (
 //
 //	cluster members=ABC owners=ABC [leader=A]     starts the nodes; the leader has both slots, 0 and 1
 //	update at=A [slot=1] [coordinator=B [record]] begins the next update, in two phases if it has a coordinator
-//	run [hold=1]                                  lets all happen that can, except the steps of one update
+//	run [hold=1] [steps=2]                        lets all happen that can, except the steps of one update, or only so much
 //	pause node=A, isolate node=A                  has a node fail
 //	cut links=(AB,AC), partition sides=(AB,CD)    has links fail
 //	heal [lose]                                   ends the fault, and may lose the messages that it has held up
 //	restart node=A                                replaces a node's process
+//	end-term node=A                               has a node end its term
 //	connect node=A peer=B                         gives a node a new connection
 //	ring members=ABC owners=ABC nodes=AB          has some nodes learn a ring
 //	recall node=A                                 fires a node's timer for outsiders
+//	record of=1 at=A                              delivers a commit record that is late
 //	status                                        shows each node's term and slots
 func TestTranscripts(t *testing.T) {
 	t.Parallel()
@@ -63,7 +66,7 @@ func (a arguments) ring() testRing         { return ringOf(a.text("members"), a.
 func (s *transcript) execute(t *testing.T, d *datadriven.TestData) string {
 	args := arguments{t, d}
 	if d.Cmd == "cluster" {
-		s.world = newWorld(&scenario{rings: []testRing{args.ring()}, leader: args.text("leader"), maxTries: 4}, newSnapshots())
+		s.world = newWorld(&scenario{rings: []testRing{args.ring()}, leader: args.text("leader")}, newSnapshots())
 		return ""
 	}
 	s.trace = new(strings.Builder)
@@ -71,7 +74,7 @@ func (s *transcript) execute(t *testing.T, d *datadriven.TestData) string {
 	case "update":
 		s.beginUpdate(args)
 	case "run":
-		s.run(updateID(args.number("hold")))
+		s.run(updateID(args.number("hold")), cmp.Or(args.number("steps"), maxSteps))
 	case "pause":
 		s.fault, s.down, s.paused = failing(args.text("node")), true, nodesOf(args.text("node"))
 	case "isolate":
@@ -85,6 +88,8 @@ func (s *transcript) execute(t *testing.T, d *datadriven.TestData) string {
 	case "restart":
 		s.left.restarts++
 		s.play(move{do: (*world).restart, node: args.node("node")})
+	case "end-term":
+		s.play(move{do: (*world).endTerm, node: args.node("node")})
 	case "connect":
 		s.play(move{do: (*world).reconnect, node: args.node("node"), peer: args.node("peer")})
 	case "ring":
@@ -92,6 +97,8 @@ func (s *transcript) execute(t *testing.T, d *datadriven.TestData) string {
 	case "recall":
 		s.left.recalls++
 		s.play(move{do: (*world).recall, node: args.node("node")})
+	case "record":
+		s.play(move{do: (*world).storeRecord, peer: args.node("at"), update: updateID(args.number("of"))})
 	case "status":
 		s.sayStatus()
 	default:
@@ -109,31 +116,32 @@ func (s *transcript) beginUpdate(args arguments) {
 		p = commit(withoutRecord, args.text("coordinator"), args.text("at"))
 	}
 	s.plans = append(s.plans, p.inSlot(uint16(args.number("slot"))))
+	s.updates[len(s.plans)-1].triesLeft = fairTries
 	s.play(move{do: (*world).start, update: updateID(len(s.plans))})
 }
 
 // run plays the fair moves. Only the command "ring" lets a node learn a ring.
-func (s *transcript) run(held updateID) {
+func (s *transcript) run(held updateID, steps int) {
 	mayHappen := func(m move) bool { return !s.paused.has(m.node) && (held == 0 || m.update != held) }
-	for range maxSteps {
+	for range steps {
 		var o offers
 		s.offerReturns(&o)
 		s.offerUpdates(&o)
 		s.offerCalls(&o)
 		s.offerStarts(&o)
+		s.offerLateSteps(&o)
 		next := slices.IndexFunc(o.fair, mayHappen)
 		if next < 0 {
 			return
 		}
 		s.play(o.fair[next])
 	}
-	s.say("and so on")
 }
 
 func (s *transcript) heal(losesMessages bool) {
 	s.down, s.paused = false, 0
 	if losesMessages {
-		s.calls = slices.DeleteFunc(s.calls, func(c call) bool { return c.stage != serving && (c.timedOut || c.unheeded) })
+		s.calls = slices.DeleteFunc(s.calls, func(c call) bool { return c.stage != serving && !s.isAwaited(&c) })
 	}
 }
 

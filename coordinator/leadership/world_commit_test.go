@@ -25,30 +25,49 @@ func (w *world) committingSlots(n nodeID) slotSet {
 	})
 }
 
+// isExposed reports whether the fault can keep a transaction from renewing its lock.
+func (w *world) isExposed(p plan) bool {
+	return w.fault.hits(p.coordinator, p.leader) || w.fault.node.has(p.leader)
+}
+
 func (w *world) offerCommit(o *offers, id updateID) {
 	u, p := w.update(id)
 	offer := func(isFair bool, n nodeID, do func(*world, move)) { o.add(isFair, move{do: do, node: n, update: id}) }
 	reachesLeader := w.connects(p.coordinator, p.leader)
-	isAtRisk := w.fault.hits(p.coordinator, p.leader) || w.fault.node.has(p.leader)
-	if u.stage == prepared {
+	if u.stage == prepared && !w.isExposed(p) {
 		offer(true, p.coordinator, (*world).checkLock)
 	}
 	for member := range u.unasked.all {
-		o.add(w.connects(p.coordinator, member), move{do: (*world).storeRecord, node: p.coordinator, peer: member, update: id})
-	}
-	if u.stage == recording && w.fault.mayGiveUp.has(p.coordinator) {
-		offer(w.down, p.coordinator, (*world).giveUp)
+		isFair := u.stage == recording && w.connects(p.coordinator, member) // Else it may be late, or lost.
+		o.add(isFair, move{do: (*world).storeRecord, node: p.coordinator, peer: member, update: id})
 	}
 	if u.stage == copying && !u.holders.has(p.leader) && !u.lacksLeader {
 		if u.locked {
 			offer(reachesLeader, p.coordinator, (*world).commitAtLeader)
 		}
-		if !u.locked || isAtRisk {
+		if !u.locked || w.isExposed(p) {
 			offer(!u.locked || !reachesLeader, p.coordinator, (*world).bypassLeader)
 		}
 	}
-	if isOrphan := u.stage == over; u.locked && u.entered && (isAtRisk || isOrphan) {
+	if isOrphan := u.stage == over; u.locked && u.entered && (w.isExposed(p) || isOrphan) {
 		offer(isOrphan || !reachesLeader, p.leader, (*world).loseLock)
+	}
+}
+
+// offerExpiries ends the only deadlock that needs a timer: a request waits for an update, the update for a lock, and the
+// lock's transaction for its claim. Otherwise all requests have to be granted without one.
+func (w *world) offerExpiries(o *offers) {
+	waitsForClaim := func(c call) bool {
+		isClaiming := func(u *update, p plan) bool { return u.locked && u.stage == claiming && p.leader == c.to }
+		return c.job == draining && w.slotsWhere(isClaiming)&setOf(c.Slots...) != 0
+	}
+	if !slices.ContainsFunc(w.calls, waitsForClaim) {
+		return
+	}
+	for i, c := range w.calls {
+		if c.waitsForGrant() {
+			o.add(true, move{do: (*world).expire, node: c.to, call: i})
+		}
 	}
 }
 
@@ -88,7 +107,7 @@ func (w *world) checkLock(m move) {
 	w.say("%v begins to commit update %d", p.coordinator, m.update)
 	u.stage, u.mustRenew, u.leaderTerm = copying, false, 0
 	if p.protocol == withRecord {
-		u.stage, u.unasked = recording, w.ringAt(p.coordinator).members&^setOf(p.coordinator)
+		u.stage, u.unasked = recording, w.committers(p.coordinator)&^setOf(p.coordinator)
 	}
 }
 

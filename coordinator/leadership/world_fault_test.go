@@ -103,7 +103,7 @@ func (w *world) offerAlarms(o *offers) {
 		}
 	}
 	for i, c := range w.calls {
-		if c.stage == serving && (c.Kind == KindRequest || c.Kind == KindRecall) {
+		if c.waitsForGrant() {
 			o.add(false, move{do: alarm((*world).expire), node: c.to, call: i})
 		}
 	}

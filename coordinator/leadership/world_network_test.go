@@ -49,6 +49,10 @@ func (c *call) fingerprint() uint64 {
 	return mix(h, c.print)
 }
 
+func (c *call) waitsForGrant() bool {
+	return c.stage == serving && (c.Kind == KindRequest || c.Kind == KindRecall)
+}
+
 func (w *world) send(from nodeID, s Send) {
 	to := idOf(s.To)
 	id := ID(mix(fingerprint(&s), uint64(from)))
@@ -90,6 +94,11 @@ func (w *world) isAtRisk(c *call) bool {
 	return w.fault.hits(c.from, c.to)
 }
 
+// isAwaited reports whether the sender has yet to learn the outcome of a call, and still needs it.
+func (w *world) isAwaited(c *call) bool {
+	return !c.timedOut && !c.unheeded && w.nodes[c.from].machine.roundWaitingFor(c.Round, c.To) != nil
+}
+
 // offerCalls lets a call on a faulty link both arrive and time out at any time. So a link can flap, or fail one way.
 // Only what is fair depends on whether the fault is in force.
 func (w *world) offerCalls(o *offers) {
@@ -104,7 +113,7 @@ func (w *world) offerCalls(o *offers) {
 		case answered:
 			o.add(!isBlocked, move{do: (*world).deliver, node: c.from, peer: c.to, call: i})
 		}
-		if w.isAtRisk(c) && !c.timedOut && !c.unheeded {
+		if w.isAtRisk(c) && w.isAwaited(c) {
 			o.add(isBlocked, move{do: (*world).timeOut, node: c.from, peer: c.from, call: i})
 		}
 	}

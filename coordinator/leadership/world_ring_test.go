@@ -88,6 +88,32 @@ func (r testRing) isQuorum(slot uint16, nodes, absent nodeSet) bool {
 
 func (w *world) ringAt(n nodeID) testRing { return w.rings[w.nodes[n].ring] }
 
+// committers returns the members that, in a node's view, may coordinate a transaction or hold its record. A takeover asks
+// only the members of one ring, so the model assumes that these are members in all rings in use.
+func (w *world) committers(n nodeID) nodeSet {
+	members := w.ringAt(n).members
+	if w.trustsOwnRing {
+		return members
+	}
+	for other := range w.all.all {
+		members &= w.ringAt(other).members
+	}
+	return members & w.rings[w.newestRing].members
+}
+
+// commitsAt reports whether one of some nodes coordinates a transaction, holds a record, or may yet get one.
+func (w *world) commitsAt(nodes nodeSet) bool {
+	for n := range nodes.all {
+		involves := func(u *update, p plan) bool {
+			return u.unasked.has(n) || p.coordinator == n && (u.isUnderWay() || u.unasked != 0)
+		}
+		if w.nodes[n].records != 0 || w.slotsWhere(involves) != 0 {
+			return true
+		}
+	}
+	return false
+}
+
 func (w *world) offerRingChanges(o *offers) {
 	for n := range w.all.all {
 		if w.nodes[n].ring < w.newestRing {
@@ -100,7 +126,7 @@ func (w *world) offerRingChanges(o *offers) {
 }
 
 // mayPublishRing is what the model assumes of a handover: it takes its next step once all nodes know the last, and the
-// updates that began before that are over.
+// updates that began before that are over. A node leaves only when it has no part in any commit.
 func (w *world) mayPublishRing() bool {
 	for n := range w.all.all {
 		if w.nodes[n].ring < w.newestRing {
@@ -108,7 +134,10 @@ func (w *world) mayPublishRing() bool {
 		}
 	}
 	isOld := func(u update) bool { return u.isUnderWay() && u.ring < w.newestRing }
-	return w.newestRing+1 < len(w.rings) && !slices.ContainsFunc(w.updates[:], isOld)
+	if w.newestRing+1 == len(w.rings) || slices.ContainsFunc(w.updates[:], isOld) {
+		return false
+	}
+	return !w.commitsAt(w.all &^ w.rings[w.newestRing+1].members)
 }
 
 // publishRing lets the nodes learn the next ring. Where that ends a joint quorum, the new owner has the data by now.

@@ -27,12 +27,26 @@ const (
 
 // scenario is what stays the same while a world runs.
 type scenario struct {
-	rings    []testRing // in the order in which they are published
-	leader   string     // has claimed the slots that it owns before anything fails; "": the nodes have not yet talked
-	plans    []plan
-	fault    fault
-	mishaps  mishaps
-	maxTries uint8 // of each update
+	rings   []testRing // in the order in which they are published
+	leader  string     // has claimed the slots that it owns before anything fails; "": the nodes have not yet talked
+	prelude []move     // come before all others
+	plans   []plan
+	fault   fault
+	mishaps mishaps
+	tries   uint8 // of each update
+	// coarse makes a scenario small enough to exhaust: a message is lost once nobody waits for its answer, and
+	// an answer on a sound link arrives at once.
+	coarse bool
+
+	// These drop the assumptions of [world.committers] and [world.readQuorum].
+	trustsOwnRing, readsAbsentNodes bool
+}
+
+func (s *scenario) allNodes() (all nodeSet) {
+	for _, r := range s.rings {
+		all |= r.members
+	}
+	return all
 }
 
 // world is a state of the cluster.
@@ -70,18 +84,35 @@ type node struct {
 }
 
 func newWorld(s *scenario, cache *snapshots) *world {
-	w := &world{scenario: s, snapshots: cache}
-	for _, r := range s.rings {
-		w.all |= r.members
+	w := &world{scenario: s, all: s.allNodes(), snapshots: cache}
+	key := origin{s.rings[0], w.all, s.leader}
+	if _, ok := cache.origins[key]; !ok {
+		w.startNodes()
+		cache.origins[key] = w.nodes
 	}
+	w.nodes = cache.origins[key]
+	for id := range w.updateIDs {
+		w.updates[id-1].triesLeft = s.tries
+	}
+	w.down = s.mishaps.switches%2 == 1 // So the fault ends with the last switch.
+	w.left, w.newestRing = s.mishaps, min(1, len(s.rings)-1)
+	return w
+}
+
+// origin is what the first state of the nodes depends on.
+type origin struct {
+	ring   testRing
+	nodes  nodeSet
+	leader string
+}
+
+func (w *world) startNodes() {
 	for n := range w.all.all {
 		w.boot(n)
 	}
-	if s.leader != "" {
-		w.warmUp(idOf(s.leader))
+	if w.leader != "" {
+		w.warmUp(idOf(w.leader))
 	}
-	w.left, w.newestRing = s.mishaps, min(1, len(s.rings)-1)
-	return w
 }
 
 // boot starts a new process on a node's disk.
@@ -152,7 +183,14 @@ func (w *world) offer(o *offers) {
 	w.offerReturns(o)
 	w.offerUpdates(o)
 	w.offerCalls(o)
-	w.offerStarts(o)
+	if w.left.switches > 0 { // While the fault may yet end, it holds up the updates that it has caught.
+		w.offerStarts(o)
+		w.offerLateSteps(o)
+	} else {
+		w.offerLateSteps(o)
+		w.offerStarts(o)
+	}
+	w.offerExpiries(o)
 	w.offerRingChanges(o)
 	w.offerMishaps(o)
 }
@@ -235,11 +273,16 @@ func (w *world) advanceLocally(i int) bool {
 	switch {
 	case c.job != noJob:
 		return w.finishIfIdle(i)
-	case c.from == c.to && c.stage != serving:
+	case c.stage == serving:
+		return false
+	case c.from == c.to, w.coarse && c.stage == answered && !w.isAtRisk(&c):
 		w.deliver(move{call: i})
-		return true
+	case w.coarse && !w.isAwaited(&c):
+		w.calls = slices.Delete(w.calls, i, i+1)
+	default:
+		return false
 	}
-	return false
+	return true
 }
 
 // finishIfIdle ends a job that has nothing to wait for, and reports whether it has.

@@ -140,6 +140,7 @@ func describeList[T any](noun string, list []T) string {
 type verdict string
 
 const (
+	steps         verdict = "steps"
 	bothDecided   verdict = "two updates decided"
 	bothLed       verdict = "two leaders"
 	tookOver      verdict = "takeovers"

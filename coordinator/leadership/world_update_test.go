@@ -37,15 +37,15 @@ func (p plan) inSlot(slot uint16) plan {
 
 // update is the progress of a plan.
 type update struct {
-	term    Term // the coordinator's
-	ring    int
-	stage   stage
-	tries   uint8
-	entered bool // the leader's gate counts it
-	seen    updateSet
-	holders nodeSet // have stored a copy
-	marked  nodeSet // of those, the ones that had revoked the term
-	decided bool    // a client has its reply, or a node has its commit record
+	term      Term // the coordinator's
+	ring      int
+	stage     stage
+	triesLeft uint8
+	entered   bool // the leader's gate counts it
+	seen      updateSet
+	holders   nodeSet // have stored a copy
+	marked    nodeSet // of those, the ones that had revoked the term
+	decided   bool    // a client has its reply, or a node has its commit record
 	transaction
 }
 
@@ -99,13 +99,20 @@ func (w *world) slotsInUse(n nodeID) slotSet {
 func (w *world) offerStarts(o *offers) {
 	for id := range w.updateIDs {
 		u, p := w.update(id)
-		isMember := w.ringAt(p.coordinator).members.has(p.coordinator) && w.ringAt(p.leader).members.has(p.leader)
-		if u.stage != idle || u.tries >= w.maxTries || !isMember || p.protocol != onePhase && w.isLocked(p) {
+		if u.stage != idle || u.triesLeft == 0 || !w.isAmongMembers(p) || p.protocol != onePhase && w.isLocked(p) {
 			continue
 		}
-		isInVain := w.isIsolated(p.leader) && u.tries > 0
-		o.add(w.connects(p.coordinator, p.leader) && !isInVain, move{do: (*world).start, node: p.coordinator, update: id})
+		isFair := w.connects(p.coordinator, p.leader) && !w.isIsolated(p.leader)
+		o.add(isFair, move{do: (*world).start, node: p.coordinator, update: id})
 	}
+}
+
+// isAmongMembers reports whether the nodes of a plan may run it. A node that takes itself for no member serves no client.
+func (w *world) isAmongMembers(p plan) bool {
+	if p.protocol != onePhase && !w.committers(p.coordinator).has(p.coordinator) {
+		return false
+	}
+	return w.ringAt(p.leader).members.has(p.leader)
 }
 
 func (w *world) offerUpdates(o *offers) {
@@ -123,7 +130,6 @@ func (w *world) offerUpdates(o *offers) {
 	}
 }
 
-// offerCopies lets an update give up only if its coordinator is the node that fails. Others have relays.
 func (w *world) offerCopies(o *offers, id updateID) {
 	u, p := w.update(id)
 	owners := w.rings[u.ring].ownersOf(p.slot) &^ u.holders
@@ -133,15 +139,25 @@ func (w *world) offerCopies(o *offers, id updateID) {
 	for owner := range owners.all {
 		o.add(w.connects(p.coordinator, owner), move{do: (*world).storeCopy, node: p.coordinator, peer: owner, update: id})
 	}
-	if w.fault.mayGiveUp.has(p.coordinator) {
-		o.add(w.down, move{do: (*world).giveUp, node: p.coordinator, update: id})
+}
+
+// offerLateSteps has the moves that a fault can hold up for a whole takeover. An update gives up only if its coordinator
+// fails, because all others have relays.
+func (w *world) offerLateSteps(o *offers) {
+	for id := range w.updateIDs {
+		switch u, p := w.update(id); {
+		case u.stage == prepared && p.protocol != onePhase && w.isExposed(p):
+			o.add(true, move{do: (*world).checkLock, node: p.coordinator, update: id})
+		case (u.stage == recording || u.stage == copying) && w.fault.mayGiveUp.has(p.coordinator):
+			o.add(w.down, move{do: (*world).giveUp, node: p.coordinator, update: id})
+		}
 	}
 }
 
 // start begins an update, or its next try. The claims of earlier updates are older.
 func (w *world) start(m move) {
 	u, p := w.update(m.update)
-	*u = update{stage: claiming, tries: u.tries + 1, term: w.terms(p.coordinator).Own, ring: w.nodes[p.coordinator].ring}
+	*u = update{stage: claiming, triesLeft: u.triesLeft - 1, term: w.terms(p.coordinator).Own, ring: w.nodes[p.coordinator].ring}
 	w.say("update %d begins at %v", m.update, p.coordinator)
 	if p.protocol != onePhase {
 		w.lock(m.update)
@@ -175,12 +191,17 @@ func (w *world) opened(id updateID) {
 	}
 }
 
-// readQuorum returns the updates that a leader sees whichever quorum answers.
+// readQuorum returns the updates that a leader sees whichever quorum answers. The model assumes that no absent node
+// does: that node alone has not revoked its term.
 func (w *world) readQuorum(p plan) (seen updateSet) {
-	r := w.ringAt(p.leader)
+	r, absent := w.ringAt(p.leader), w.absentAt(p.leader)
+	readers := w.all &^ absent
+	if w.readsAbsentNodes {
+		readers = w.all
+	}
 	for id := range w.updatesOf(p.slot).all {
 		holders := w.holdersOf(id)
-		if holders.has(p.leader) || !r.isQuorum(p.slot, w.all&^holders, w.absentAt(p.leader)) {
+		if holders.has(p.leader) || !r.isQuorum(p.slot, readers&^holders, absent) {
 			seen |= setOf(id)
 		}
 	}
@@ -212,7 +233,7 @@ func (w *world) storeAtLeader(m move) {
 	w.judgeQuorum(m.update)
 }
 
-func (w *world) retry(id updateID) { w.updates[id-1] = update{tries: w.updates[id-1].tries} }
+func (w *world) retry(id updateID) { w.updates[id-1] = update{triesLeft: w.updates[id-1].triesLeft} }
 
 // storeCopy has an owner store a copy, and answer with what it has revoked.
 func (w *world) storeCopy(m move) {
