@@ -36,6 +36,8 @@ func (s *rivals) members() []string {
 	return s.ring.Members()
 }
 
+func (s *rivals) hasLeft(member string) bool { return !slices.Contains(s.members(), member) }
+
 func (s *rivals) owners(slot uint16) []string {
 	if s.ring == nil {
 		return nil
@@ -125,6 +127,9 @@ func (e RingChanged) apply(m *Machine) {
 	}
 	if !slices.Equal(before.members(), e.Ring.Members()) {
 		clear(m.takeovers.fenced) // a new member has revoked nothing
+	}
+	if slices.ContainsFunc(before.members(), m.rivals.hasLeft) { // no barrier finds out whether it has abandoned a commit
+		m.takeovers.needsRecovery = true
 	}
 	m.resign()
 }
