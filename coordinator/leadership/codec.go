@@ -13,7 +13,9 @@ import (
 //	slots    n, n × slot 2
 //	terms    n, n × (node as bytes, term)
 //	message  kind 1, stamp, slots, since, subject as bytes, of, n, n × absent node as bytes, revocations as terms
-//	answer   ok 1, reaches 1, has led 1, stamp, slots, handovers, revocations as terms, rivals as terms
+//	answer   ok 1, reaches 1, has led 1, stamp, slots, handovers, revocations as terms, rivals as terms,
+//	         n, n × process
+//	process  node as bytes, term, start 8
 
 // AppendStamp appends the encoding of a Stamp.
 func AppendStamp(dst []byte, s Stamp) []byte {
@@ -58,7 +60,8 @@ func (a Answer) Encode() []byte {
 	b := AppendStamp([]byte{flag(a.OK), flag(a.Reaches), flag(a.HasLed)}, a.Stamp)
 	b = AppendSlots(b, a.Slots)
 	b = binary.AppendUvarint(b, a.Handovers)
-	return appendTerms(appendTerms(b, a.Revocations), a.Rivals)
+	b = appendTerms(appendTerms(b, a.Revocations), a.Rivals)
+	return appendProcesses(b, a.Processes)
 }
 
 // DecodeAnswer reads an Answer, which does not alias b.
@@ -66,7 +69,7 @@ func DecodeAnswer(b []byte) (a Answer, ok bool) {
 	r := codec.Read(b)
 	a.OK, a.Reaches, a.HasLed = r.Byte() != 0, r.Byte() != 0, r.Byte() != 0
 	a.Stamp, a.Slots, a.Handovers = ReadStamp(&r), SlotsOf(ReadSlots(&r)), r.Uint()
-	a.Revocations, a.Rivals = readTerms(&r), readTerms(&r)
+	a.Revocations, a.Rivals, a.Processes = readTerms(&r), readTerms(&r), readProcesses(&r)
 	return a, r.Done()
 }
 
@@ -109,4 +112,20 @@ func readTerms(r *codec.Reader) (terms []NodeTerm) {
 		terms = append(terms, NodeTerm{string(r.Bytes()), Term(r.Uint())})
 	}
 	return terms
+}
+
+func appendProcesses(dst []byte, processes []Process) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(processes)))
+	for _, p := range processes {
+		dst = binary.AppendUvarint(codec.AppendBytes(dst, p.Node), uint64(p.Term))
+		dst = binary.LittleEndian.AppendUint64(dst, p.Start)
+	}
+	return dst
+}
+
+func readProcesses(r *codec.Reader) (processes []Process) {
+	for range r.Count(10) {
+		processes = append(processes, Process{NodeTerm{string(r.Bytes()), Term(r.Uint())}, r.Uint64()})
+	}
+	return processes
 }

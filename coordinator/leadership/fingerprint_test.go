@@ -86,6 +86,7 @@ func (r *round) clone() *round {
 	c := *r
 	c.asked, c.waiting = slices.Clone(r.asked), slices.Clone(r.waiting)
 	c.failed, c.skipped = slices.Clone(r.failed), slices.Clone(r.skipped)
+	c.heard = slices.Clone(r.heard)
 	return &c
 }
 

@@ -25,7 +25,7 @@ func (m *Machine) reply(r *request, a Answer) {
 	a.Stamp = m.terms.StampFor(r.From)
 	switch r.Kind {
 	case KindBarrier:
-		a.Revocations = m.terms.allRevoked()
+		a.Revocations, a.Processes = m.terms.allRevoked(), m.terms.processes()
 	case KindRequest, KindConfirm:
 		a.Rivals = m.rivals.withTerms(r.Slots)
 	}

@@ -36,10 +36,13 @@ type Message struct {
 type Answer struct {
 	OK bool // else the node is busy
 	Stamp
-	Reaches     bool       // the witness has an answer from the Subject
-	Slots       Slots      // that are unfinished, or were updated
-	Revocations []NodeTerm // of a barrier
-	Rivals      []NodeTerm // of the Message's slots, each with the last term in which it was granted any
+	Reaches bool       // the witness has an answer from the Subject
+	Slots   Slots      // that are unfinished, or were updated
+	Rivals  []NodeTerm // of the Message's slots, each with the last term in which it was granted any
+
+	// Of a barrier.
+	Revocations []NodeTerm
+	Processes   []Process
 
 	// Of a grant.
 	HasLed    bool

@@ -12,10 +12,11 @@ type round struct {
 	Message
 
 	asked   []string
-	waiting []string // have not answered
-	failed  []string // of those, the ones on which the witnesses have yet to report
-	skipped []string // are absent
-	named   Slots    // by any answer
+	waiting []string  // have not answered
+	failed  []string  // of those, the ones on which the witnesses have yet to report
+	skipped []string  // are absent
+	named   Slots     // by any answer
+	heard   []Process // likewise
 
 	claim   // of KindRequest and KindRecall
 	inquiry // of KindWitness
@@ -94,7 +95,7 @@ func (e Answered) apply(m *Machine) {
 	case r.isClaim():
 		m.takeGrant(r, e.From, e.Answer)
 	}
-	r.named = SlotsOf(r.named, e.Slots)
+	r.named, r.heard = SlotsOf(r.named, e.Slots), append(r.heard, e.Processes...)
 	m.ask(r, m.learnRivals(e.Rivals)...)
 }
 

@@ -117,6 +117,7 @@ func (m *Machine) serveBarrier(r *request) {
 
 // continueTakeover follows each round of a takeover.
 func (m *Machine) continueTakeover(r *round, result Result) {
+	m.revokeEnded(r.heard) // only now has each member's own answer told its start
 	t := m.takeovers.running
 	t.unfinished = SlotsOf(t.unfinished, r.named)
 	lost := slices.DeleteFunc(r.skipped, func(node string) bool { return slices.Contains(t.absent, node) })

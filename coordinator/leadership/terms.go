@@ -15,6 +15,12 @@ type NodeTerm struct {
 	Term Term
 }
 
+// Process is what a node has heard of a peer: the start of its last process, and its highest term.
+type Process struct {
+	NodeTerm
+	Start uint64
+}
+
 // Stamp is what a message says about terms. The zero Stamp says nothing.
 type Stamp struct {
 	Start   uint64 // identifies the sender's process
@@ -86,6 +92,16 @@ func (t Terms) allRevoked() (all []NodeTerm) {
 	return all
 }
 
+// processes returns those of the peers that have a term which is not revoked.
+func (t Terms) processes() (all []Process) {
+	for _, node := range slices.Sorted(maps.Keys(t.nodes)) {
+		if n := t.nodes[node]; !t.IsRevoked(node, n.heard) {
+			all = append(all, Process{NodeTerm{node, n.heard}, n.start})
+		}
+	}
+	return all
+}
+
 func (m *Machine) setTermsOf(node string, n nodeTerms) {
 	m.terms.nodes = maps.Clone(m.terms.nodes)
 	m.terms.nodes[node], m.termsChanged = n, true
@@ -128,6 +144,16 @@ func (m *Machine) revokeHeard(node string) { m.revoke(node, m.terms.nodes[node].
 func (m *Machine) revokeAll(terms []NodeTerm) {
 	for _, t := range terms {
 		m.revoke(t.Node, t.Term)
+	}
+}
+
+// revokeEnded revokes the terms of those processes that another has replaced. A member may have heard of a later term than
+// this node has, and not yet of the restart.
+func (m *Machine) revokeEnded(processes []Process) {
+	for _, p := range processes {
+		if start := m.terms.nodes[p.Node].start; start != 0 && p.Start != 0 && p.Start != start {
+			m.revoke(p.Node, p.Term)
+		}
 	}
 }
 
