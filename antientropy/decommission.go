@@ -37,6 +37,7 @@ type DecommissionOptions struct {
 	Clients func() int
 	// Snapshots are those that backups read from this node.
 	Snapshots Snapshots
+	Commits   Commits
 	Registers []Register
 	Stalls    *stall.Tracker // nil: none
 }
@@ -53,6 +54,13 @@ type Snapshots interface {
 	// SuspendIfIdle makes the member refuse new snapshots until Resume, unless it holds one.
 	SuspendIfIdle() bool
 	Resume()
+}
+
+// Commits are the two-phase commits that a member coordinates. *txn.Participant implements it.
+type Commits interface {
+	// SuspendCommits waits for those under way, and lets no other begin until ResumeCommits.
+	SuspendCommits(ctx context.Context) error
+	ResumeCommits()
 }
 
 // Decommission ends the membership of a node that was asked to leave, once other nodes hold all
@@ -103,6 +111,9 @@ func (d *Decommission) Run(ctx context.Context) error {
 			d.job.EndPass(obstacle)
 			d.idleSince.Store(0)
 			d.commits = nil
+			if ok && !m.Leaving {
+				d.Commits.ResumeCommits()
+			}
 			continue
 		}
 		if d.idleSince.CompareAndSwap(0, time.Now().UnixNano()) {
@@ -119,9 +130,8 @@ func (d *Decommission) Run(ctx context.Context) error {
 	return nil
 }
 
-// passCommitBarrier reports whether the commits that were under way at its first call have ended. It does not wait for
-// later ones, because a busy client always has one. The removal cuts those off as a crash would, and the other
-// holders of their records recover them.
+// passCommitBarrier reports whether the commit records that this node held at its first call are gone. It does not wait for
+// later ones, because a busy client always has one. Their other holders delete or recover them.
 func (d *Decommission) passCommitBarrier() bool {
 	open := d.store.CommitRecords().IDs()
 	if len(d.commits) > 0 {
@@ -242,6 +252,10 @@ func (d *Decommission) announceRemoval(ctx context.Context, v *gossip.View, acto
 		return err
 	}
 	if err := d.members.CommitToLeave(v.History); err != nil {
+		return err
+	}
+	// A member that knows of the removal takes slots over without asking this node (invariant: mutual exclusion).
+	if err := d.Commits.SuspendCommits(ctx); err != nil {
 		return err
 	}
 	id := ring.EventID(rand.Uint64())

@@ -49,6 +49,15 @@ type snapshots struct{ held, suspended bool }
 func (s *snapshots) SuspendIfIdle() bool { s.suspended = !s.held; return s.suspended }
 func (s *snapshots) Resume()             { s.suspended = false }
 
+// commits is a Commits for tests.
+type commits struct {
+	underWay  error
+	suspended bool
+}
+
+func (c *commits) SuspendCommits(context.Context) error { c.suspended = true; return c.underWay }
+func (c *commits) ResumeCommits()                       { c.suspended = false }
+
 // A drained node leaves only when another member can learn of it: otherwise it would stay a
 // dead member for ever. It gives its clients time to disconnect, waits for backups, and makes
 // sure that no member has an event that cancels its leave.
@@ -62,10 +71,10 @@ func TestDecommissionNeedsALiveMember(t *testing.T) {
 		o.handOver(t)
 		n4 := o.node("n4")
 		strays := NewStrays(StraysOptions{Self: "n4"}, n4.Replica, n4.peers, o)
-		backups, mayLeave := new(snapshots), error(nil)
+		backups, own, mayLeave := new(snapshots), new(commits), error(nil)
 		d := NewDecommission(DecommissionOptions{
 			Self: "n4", Clock: n4.clock, Logger: slog.New(slog.DiscardHandler), Clients: func() int { return 1 },
-			Snapshots: backups,
+			Snapshots: backups, Commits: own,
 		}, n4.Replica, strays, n4.peers, merger{o, &mayLeave})
 		member := func(after time.Duration) bool {
 			ctx, cancel := context.WithTimeout(t.Context(), after)
@@ -117,12 +126,20 @@ func TestDecommissionNeedsALiveMember(t *testing.T) {
 		if n4.CommitRecords().RevealAll(); !member(time.Minute) {
 			t.Error("n4 has left with an in-doubt transaction")
 		}
+		if own.suspended {
+			t.Error("n4 stays, but begins no commit")
+		}
 		writeRecord(2)
+		own.underWay = errors.New("a commit is under way")
+		if !member(time.Minute) {
+			t.Error("n4 has left, and was still coordinating a commit")
+		}
+		own.underWay = nil
 		if member(time.Minute) {
 			t.Error("n4 does not leave")
 		}
-		if !backups.suspended {
-			t.Error("n4 has left, but takes part in new backups")
+		if !backups.suspended || !own.suspended {
+			t.Error("n4 has left, but takes part in new backups, or begins commits")
 		}
 	})
 }

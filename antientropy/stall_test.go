@@ -55,7 +55,7 @@ func TestStalledLeave(t *testing.T) {
 		strays := NewStrays(StraysOptions{Self: "n4", Stalls: n4.stalls}, n4.Replica, net, o)
 		defer background(strays.Run)()
 		defer background(NewDecommission(DecommissionOptions{
-			Self: "n4", Clock: n4.clock, Logger: slog.New(slog.DiscardHandler), Snapshots: new(snapshots), Stalls: n4.stalls,
+			Self: "n4", Clock: n4.clock, Logger: slog.New(slog.DiscardHandler), Snapshots: new(snapshots), Commits: new(commits), Stalls: n4.stalls,
 		}, n4.Replica, strays, announcing, merger{o, new(error)}).Run)()
 
 		n4.awaitStall(stall.Leave, "keys of other nodes (1)", idle)

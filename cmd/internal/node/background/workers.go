@@ -86,7 +86,7 @@ func New(o Options) *Workers {
 	}, o.Replica, &o.Mesh.Peers, b.Auditor)
 	b.Decommission = antientropy.NewDecommission(antientropy.DecommissionOptions{
 		Self: self, Clock: o.Clock, Logger: o.Logger.With("part", "members"), Clients: o.Clients,
-		Snapshots: o.Coordinator.Snapshots, Registers: o.Registers, Stalls: b.Stalls,
+		Snapshots: o.Coordinator.Snapshots, Commits: o.Coordinator, Registers: o.Registers, Stalls: b.Stalls,
 	}, o.Replica, b.Strays, &o.Mesh.Peers, o.Mesh.Gossip)
 	return b
 }
