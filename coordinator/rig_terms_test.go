@@ -2,12 +2,15 @@ package coordinator
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // ticket is the counter from which the tests of terms draw numbers. receipt is in the same slot.
@@ -51,11 +54,10 @@ func (r *termRig) drawLocked(n *node, beforeCommit func(), more ...string) (repl
 	w := r.watcher(n)
 	err := w.Transact(context.Background(), txn.Options{}, func(*txn.Txn) error {
 		for _, name := range append(more, ticket) {
-			replies, err := w.Ask(context.Background(), requestOf("incr", name))
-			if err != nil {
+			var err error
+			if reply, err = w.increment(name); err != nil {
 				return err
 			}
-			reply = strings.TrimSpace(string(replies[0].Append(nil, w.Proto)))
 		}
 		beforeCommit()
 		beforeCommit = func() {}
@@ -119,4 +121,27 @@ func (r *termRig) wantAtAnotherOwner(number string) {
 	if second != number && third != number {
 		r.t.Errorf("%s is acknowledged, but the other owners have %s and %s", number, second, third)
 	}
+}
+
+// stallLane keeps a node's replica from storing anything in the ticket's slot for some time.
+func (r *termRig) stallLane(n *node, length time.Duration) {
+	other := key("k")
+	for i := 0; n.replica.LaneOf(other.Slot) != n.replica.LaneOf(key(ticket).Slot); i++ {
+		other = key(fmt.Sprint("k", i))
+	}
+	sleep := decide(func(*version.Cell, int64) (replica.Change, error) {
+		time.Sleep(length)
+		return replica.Change{}, nil
+	})
+	n.replica.Update(&replica.UpdateBatch{Ops: []replica.Update{{Key: other, Operation: sleep}}, Applied: func() {}, Durable: func(error) {}})
+	time.Sleep(time.Millisecond)
+}
+
+// increment returns the reply to an INCR.
+func (w *watcher) increment(name string) (string, error) {
+	replies, err := w.Ask(context.Background(), requestOf("incr", name))
+	if err != nil {
+		return "", err
+	}
+	return strings.TrimSpace(string(replies[0].Append(nil, w.Proto))), nil
 }

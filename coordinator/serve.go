@@ -3,6 +3,7 @@ package coordinator
 import (
 	"bytes"
 
+	"github.com/dynaring/dynaring/coordinator/leadership"
 	"github.com/dynaring/dynaring/coordinator/leadership/driver"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -17,6 +18,9 @@ func (c *Coordinator) ServeRead(req *peer.Request) {
 	if c.RefuseUnowned(req.Kind, req.Body, req) {
 		return
 	}
+	if req.Kind == peer.KindRead {
+		c.hearRevoked(req.From.Name, req.Body)
+	}
 	if req.Kind == peer.KindRead && wire.IsFallbackRead(req.Body) {
 		body := bytes.Clone(req.Body)
 		if c.RelayRead(req.From.Name, body, req, func() { c.replica.Serve(req.Kind, body, req.Sent, req) }) {
@@ -28,6 +32,13 @@ func (c *Coordinator) ServeRead(req *peer.Request) {
 		return
 	}
 	c.replica.Serve(req.Kind, req.Body, req.Sent, req)
+}
+
+// hearRevoked takes the revocation that a read names, before the replica answers it.
+func (c *Coordinator) hearRevoked(node string, request []byte) {
+	if term := wire.ParseRead(request).Revoked; term != 0 {
+		c.Leadership.Hear(node, leadership.Stamp{Revoked: leadership.Term(term)})
+	}
 }
 
 // WithRevoked returns the Answerer for a copy that a node has sent. The answer says which of that node's terms are revoked

@@ -399,3 +399,62 @@ func TestTwoNodesStoreRecordTogether(t *testing.T) {
 		r.want("the client", <-reply, ":2")
 	})
 }
+
+// Rule 5: a new leader's quorum includes the coordinator that it has skipped, whose own copy is late. The read tells that
+// node of its revocation, so the copy does not complete a quorum unnoticed.
+func TestSuccessorReadsFromSkippedNode(t *testing.T) {
+	t.Parallel()
+	for _, leads := range []bool{false, true} {
+		t.Run(fmt.Sprint("coordinator leads=", leads), func(t *testing.T) {
+			withTerms(t, 3, func(r *termRig) {
+				skipped, bystander := r.third, r.leader
+				if leads {
+					skipped, bystander = r.leader, r.third
+				}
+				holdUpCopies := func() {
+					r.stallLane(skipped, overtaken.delay)
+					r.setFate(func(from, to string, kind uint8) fate {
+						if from == skipped.name && to == r.second.name {
+							return overtaken
+						}
+						return fate{}
+					})
+				}
+				reply := r.begin(func(r *termRig, n *node) string { return r.drawLocked(n, holdUpCopies) }, skipped)
+				r.second.Degrade(bystander.name, route.ErrSlowDisk) // so the second owner leads, and reads from the third node
+
+				var number string
+				w := r.watcher(r.second)
+				err := w.Transact(context.Background(), txn.Options{}, func(*txn.Txn) (err error) {
+					r.whileAbsent(skipped, func() { _, err = w.Ask(context.Background(), requestOf("get", receipt)) })
+					if err == nil {
+						number, err = w.increment(ticket)
+					}
+					return err
+				})
+				r.want("the successor's client", fmt.Sprint(number, " ", err), ":2 <nil>")
+				r.want("the skipped node's client", <-reply, txn.ErrUncertain.Error())
+			})
+		})
+	}
+}
+
+// The members run their takeovers without a node that has left. So that node ends its commits before, and begins no more.
+func TestSuspendCommits(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		r.fateOf(r.third, overtaken, peer.KindCommitRecord)
+		underWay := r.begin((*termRig).drawWithRecord, r.third)
+		if err := r.third.SuspendCommits(context.Background()); err != nil {
+			r.t.Fatal(err)
+		}
+		r.wantAtAnotherOwner("2")
+		r.want("the commit that was under way", <-underWay, ":2")
+		r.setFate(nil)
+		later := r.begin((*termRig).drawWithRecord, r.third)
+		time.Sleep(time.Second)
+		r.want("another node's client", r.draw(r.second), ":3")
+		r.third.ResumeCommits()
+		r.want("the later transaction", <-later, ":4")
+	})
+}

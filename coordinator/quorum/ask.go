@@ -54,6 +54,9 @@ func (d *readDriver) sendLeg(l *readLeg, now time.Time) {
 
 // call sends a read to a leg's node, by the leg's path.
 func (d *readDriver) call(l *readLeg, body []byte, deadline time.Time, done func(peer.Reply)) {
+	if d.inTerm && l.owner {
+		body = d.withRevoked(l, body)
+	}
 	if l.proxied {
 		d.q.router.CallProxied(d.origin, l.Node, peer.KindRead, body, deadline, done)
 		return

@@ -62,6 +62,19 @@ func (d *readDriver) retryWithOwners(g *readGroup) {
 	}
 }
 
+// withRevoked adds to a read which of the owner's terms are revoked. That owner may be the node that the takeover has
+// skipped. If it stores its own copy of a commit only after this read, it has to know that the copy is late.
+func (d *readDriver) withRevoked(l *readLeg, request []byte) []byte {
+	term, firstHop := d.q.leadership.Terms().Revoked(l.Node), l.Node
+	if l.proxied && d.q.router.RelayTo(l.Node) == "" {
+		firstHop = d.origin
+	}
+	if term == 0 || !d.q.peers.Speaks(firstHop, peer.VersionTerms) {
+		return request
+	}
+	return wire.ReadWithRevoked(request, uint64(term))
+}
+
 // takeRevoked takes from the answer to a copy which of this node's terms were revoked.
 func (q *Quorums) takeRevoked(node string, reply *peer.Reply) leadership.Term {
 	term, rest := wire.CutRevoked(reply.Body)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/leadership"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 )
 
@@ -50,6 +51,11 @@ func (t *twoPhase) storesRecordLast() bool {
 
 // lacksWitness reports whether a leader has granted its locks without a term, which is only enough at W = 1.
 func (l *leader) lacksWitness() bool { return l.hasTerms && l.term == 0 }
+
+// hasLateCopies reports whether a quorum may have stored the writes only after the revocation of their term.
+func (t *twoPhase) hasLateCopies(r *quorum.Replicated) bool {
+	return r.Revoked || !r.OK || slices.ContainsFunc(t.leaders, func(l *leader) bool { return l.late.Load() })
+}
 
 // mayBeMissed reports whether another update may have missed a leader's writes, which have no record, and are stored now.
 func (t *twoPhase) mayBeMissed(l *leader) bool {

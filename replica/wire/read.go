@@ -15,7 +15,7 @@ import (
 // that differ.
 //
 //	request  flags 1 (1: without values, 2: of a stand-in, 4: of collections, 8: with leaves, 64: ordered),
-//	         n, n × (key, digest 8; with flag 8: leaf 8;
+//	         with flag 128: a revoked term (terms.go), n, n × (key, digest 8; with flag 8: leaf 8;
 //	         with flag 4: 32 for Exchange, 48 for ForCommand; names n, n × bytes; bytes observed)
 //	answer   n, n × (status 1, and if it is Found: cell; if it is Delta: cell, bytes observed;
 //	         with flag 64: age in µs)
@@ -27,6 +27,7 @@ const (
 	flagExchange    = 32
 	flagForCommand  = 16
 	flagOrdered     = 64
+	flagRevoked     = 128
 	minQueryBytes   = minKeyBytes + 8
 )
 
@@ -152,6 +153,7 @@ func AsOwnerRead(body []byte) []byte {
 type ReadRequest struct {
 	reader
 	Stripped    bool
+	Revoked     uint64 // see ReadWithRevoked
 	collections bool
 	leaves      bool
 	n           int // queries not yet read
@@ -161,7 +163,10 @@ type ReadRequest struct {
 func ParseRead(body []byte) ReadRequest {
 	q := ReadRequest{reader: reader{Reader: codec.Read(body)}}
 	flags := q.Byte()
-	q.Check(flags&^(flagStripped|flagFallback|flagCollections|flagLeaves|flagOrdered) == 0)
+	q.Check(flags&^(flagStripped|flagFallback|flagCollections|flagLeaves|flagOrdered|flagRevoked) == 0)
+	if flags&flagRevoked != 0 {
+		q.Revoked = q.Uint()
+	}
 	q.Stripped, q.collections, q.leaves = flags&flagStripped != 0, flags&flagCollections != 0, flags&flagLeaves != 0
 	q.n = q.Count(minQueryBytes)
 	return q

@@ -7,9 +7,10 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// This file adds terms (package leadership) to the messages that store cells:
+// This file adds terms (package leadership) to the messages that read and store cells:
 //
 //	answer to KindApply or KindHint  revokedPrefix, term uvarint, the usual answer; or only the usual answer
+//	KindRead                         flags with flagRevoked, term uvarint, the rest of the request
 //	KindRecordInTerm                 a KindCommitRecord request, start 8, term 8
 
 // revokedPrefix is a zero in two bytes, with which no usual answer begins.
@@ -33,6 +34,12 @@ func CutRevoked(answer []byte) (term uint64, rest []byte) {
 	r := codec.Read(rest)
 	term = r.Uint()
 	return term, r.Rest
+}
+
+// ReadWithRevoked returns a copy of a KindRead request that names the last of its receiver's terms that is revoked.
+func ReadWithRevoked(request []byte, term uint64) []byte {
+	out := append(make([]byte, 0, binary.MaxVarintLen64+len(request)), request[0]|flagRevoked)
+	return append(binary.AppendUvarint(out, term), request[1:]...)
 }
 
 const recordTermBytes = 16

@@ -7,5 +7,5 @@ package peer
 // What version 9 introduced.
 const (
 	VersionStartCompare Version = 9 // KindStartCompare
-	VersionTerms        Version = 9 // KindLeadership, KindRecordInTerm, KindRelayed, and the terms in locks and in the answers to copies
+	VersionTerms        Version = 9 // KindLeadership, KindRecordInTerm, KindRelayed, and the terms in locks, reads and the answers to copies
 )
