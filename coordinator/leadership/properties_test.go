@@ -7,6 +7,8 @@ import (
 
 // This file has the properties that the model checks.
 
+var errConflict = errors.New("both are decided, and neither has seen the other")
+
 // checkSafety requires mutual exclusion, and that no node is skipped but the one that fails (rule 1).
 func (w *world) checkSafety() error {
 	err := w.checkExclusion()
@@ -34,7 +36,7 @@ func (w *world) checkExclusion() error {
 			}
 			w.count(bothDecided)
 			if !first.seen.has(b+1) && !second.seen.has(a) {
-				return fmt.Errorf("updates %d and %d are decided, and neither has seen the other", b+1, a)
+				return fmt.Errorf("updates %d and %d: %w", b+1, a, errConflict)
 			}
 		}
 	}

@@ -2,6 +2,7 @@ package leadership
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 )
@@ -16,11 +17,10 @@ type search struct {
 	settles  map[uint64]bool // the states from which the fair run is known to end well
 	verdicts verdicts
 	offers   offers
-	limit    int
 }
 
 func newSearch(s *scenario, counts verdicts) *search {
-	return &search{scenario: s, cache: newSnapshots(), visited: map[uint64]bool{}, settles: map[uint64]bool{}, verdicts: counts, limit: maxStates}
+	return &search{scenario: s, cache: newSnapshots(), visited: map[uint64]bool{}, settles: map[uint64]bool{}, verdicts: counts}
 }
 
 // path is the moves that have led to a state, from the last to the first.
@@ -41,8 +41,10 @@ func (c counterexample) Error() string {
 	w := newWorld(c.scenario, newSnapshots())
 	w.trace = new(strings.Builder)
 	c.replay(w)
-	return fmt.Sprintf("%v\nplans: %+v\n%s", c.err, c.plans, w.trace)
+	return fmt.Sprintf("%v\nthe updates: %v\n%s", c.err, c.plans, w.trace)
 }
+
+func (c counterexample) Unwrap() error { return c.err }
 
 func (p *path) replay(w *world) {
 	if p != nil {
@@ -88,7 +90,7 @@ func (s *search) blame(p position, err error) error {
 }
 
 // maxStates bounds the memory of a search.
-const maxStates = 8_000_000
+const maxStates = 2_000_000
 
 // visit checks a state, unless it has been checked before.
 func (s *search) visit(p position) (isNew bool, err error) {
@@ -96,18 +98,22 @@ func (s *search) visit(p position) (isNew bool, err error) {
 	if s.visited[print] {
 		return false, nil
 	}
-	if s.visited[print] = true; len(s.visited) > s.limit {
+	if s.visited[print] = true; len(s.visited) > maxStates {
 		return true, fmt.Errorf("the scenario has more than %d states", maxStates)
 	}
+	p.count(states)
 	if err := p.checkSafety(); err != nil {
 		return true, s.blame(p, err)
 	}
 	return true, s.checkLiveness(p)
 }
 
+// unbounded has explore visit all states.
+const unbounded = math.MaxInt
+
 // explore visits the states that are reached with at most some deviations from the fair run, which always plays the most
-// urgent move (delay bounding: Emmi, Qadeer and Rakamarić, 2011). It reports whether those were all states.
-func (s *search) explore(maxDeviations int) (isExhaustive bool, err error) {
+// urgent move (delay bounding: Emmi, Qadeer and Rakamarić, 2011).
+func (s *search) explore(maxDeviations int) error {
 	layer := []position{s.begin()}
 	for deviations := 0; len(layer) > 0; deviations++ {
 		var next []position
@@ -117,14 +123,12 @@ func (s *search) explore(maxDeviations int) (isExhaustive bool, err error) {
 		}
 		for _, p := range layer {
 			if err := s.followFairRun(p, deviate); err != nil {
-				return false, err
+				return err
 			}
 		}
-		if layer = next; deviate == nil {
-			return false, nil
-		}
+		layer = next
 	}
-	return true, nil
+	return nil
 }
 
 // followFairRun visits the states of the fair run from p, and calls deviate, if any, for each new state beside it.

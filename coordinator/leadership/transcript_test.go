@@ -19,6 +19,7 @@ import (
 //	heal [lose]                                   ends the fault, and may lose the messages that it has held up
 //	restart node=A                                replaces a node's process
 //	end-term node=A                               has a node end its term
+//	suspect node=A peer=B                         has a node ask its witnesses
 //	connect node=A peer=B                         gives a node a new connection
 //	ring members=ABC owners=ABC nodes=AB          has some nodes learn a ring
 //	recall node=A                                 fires a node's timer for outsiders
@@ -90,6 +91,8 @@ func (s *transcript) execute(t *testing.T, d *datadriven.TestData) string {
 		s.play(move{do: (*world).restart, node: args.node("node")})
 	case "end-term":
 		s.play(move{do: (*world).endTerm, node: args.node("node")})
+	case "suspect":
+		s.play(move{do: (*world).suspect, node: args.node("node"), peer: args.node("peer")})
 	case "connect":
 		s.play(move{do: (*world).reconnect, node: args.node("node"), peer: args.node("peer")})
 	case "ring":
@@ -149,6 +152,10 @@ func (s *transcript) changeRing(r testRing, nodes nodeSet) {
 	if r != s.rings[s.newestRing] {
 		s.rings = append(s.rings, r)
 		s.play(move{do: (*world).publishRing})
+	}
+	for n := range (r.members &^ s.all).all {
+		s.all |= setOf(n)
+		s.boot(n)
 	}
 	for n := range nodes.all {
 		s.play(move{do: (*world).learnRing, node: n})

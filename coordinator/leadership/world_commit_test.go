@@ -151,6 +151,9 @@ func (w *world) commitAtLeader(m move) {
 	w.nodes[p.leader].committed |= setOf(p.slot)
 	u.locked, u.entered = false, false
 	u.holders |= setOf(p.leader)
+	if w.terms(p.leader).IsRevoked(p.coordinator.String(), u.term) {
+		u.marked |= setOf(p.leader)
+	}
 	w.judgeQuorum(m.update)
 }
 
@@ -183,7 +186,8 @@ func (w *world) offerRecovery(o *offers, i int) {
 	_, p := w.update(id)
 	owners := w.ringAt(n).ownersOf(p.slot)
 	for spared := range owners.all {
-		o.add(w.connectsAll(n, owners&^setOf(spared)), move{do: (*world).recoverRecord, node: n, peer: spared, update: id})
+		isFair := w.connectsAll(n, owners&^setOf(spared)) || w.fault.splits // Each side has fallbacks.
+		o.add(isFair, move{do: (*world).recoverRecord, node: n, peer: spared, update: id})
 	}
 	o.add(w.isIsolated(n), move{do: (*world).nameRecords, node: n, call: i})
 }

@@ -89,16 +89,31 @@ func (r testRing) isQuorum(slot uint16, nodes, absent nodeSet) bool {
 func (w *world) ringAt(n nodeID) testRing { return w.rings[w.nodes[n].ring] }
 
 // committers returns the members that, in a node's view, may coordinate a transaction or hold its record. A takeover asks
-// only the members of one ring, so the model assumes that these are members in all rings in use.
+// only the members of one ring. So the model assumes that these are members in all rings in use, and that one that has
+// joined has since learned what is revoked.
 func (w *world) committers(n nodeID) nodeSet {
-	members := w.ringAt(n).members
-	if w.trustsOwnRing {
-		return members
+	if w.dropped.commitsAmongKnownMembers {
+		return w.ringAt(n).members
 	}
-	for other := range w.all.all {
-		members &= w.ringAt(other).members
+	return w.knownMembers() & (w.rings[0].members | w.introduced)
+}
+
+func (w *world) knownMembers() nodeSet {
+	members := w.rings[w.newestRing].members
+	for n := range w.all.all {
+		members &= w.ringAt(n).members
 	}
-	return members & w.rings[w.newestRing].members
+	return members
+}
+
+// introductionID is the ID of the takeover by which a new member learns what is revoked.
+const introductionID = maxUpdates + 1
+
+func (w *world) introduce(m move) {
+	w.introducing |= setOf(m.node)
+	w.say("%v finds that all members know it", m.node)
+	w.step(m.node, Connected{})
+	w.step(m.node, Acquire{ID: introductionID})
 }
 
 // commitsAt reports whether one of some nodes coordinates a transaction, holds a record, or may yet get one.
@@ -118,6 +133,11 @@ func (w *world) offerRingChanges(o *offers) {
 	for n := range w.all.all {
 		if w.nodes[n].ring < w.newestRing {
 			o.add(!w.isIsolated(n), move{do: (*world).learnRing, node: n})
+		}
+	}
+	if slices.ContainsFunc(w.plans, func(p plan) bool { return p.protocol != onePhase }) {
+		for n := range (w.knownMembers() &^ w.rings[0].members &^ w.introducing).all {
+			o.add(false, move{do: (*world).introduce, node: n})
 		}
 	}
 	if w.mayPublishRing() {

@@ -36,10 +36,14 @@ type scenario struct {
 	tries   uint8 // of each update
 	// coarse makes a scenario small enough to exhaust: a message is lost once nobody waits for its answer, and
 	// an answer on a sound link arrives at once.
-	coarse bool
+	coarse  bool
+	dropped assumptions
+}
 
-	// These drop the assumptions of [world.committers] and [world.readQuorum].
-	trustsOwnRing, readsAbsentNodes bool
+// assumptions are what the model needs of other packages, beyond the rules in doc.go.
+type assumptions struct {
+	commitsAmongKnownMembers bool // see [world.committers]
+	readsNameRevocations     bool // see [world.readQuorum]
 }
 
 func (s *scenario) allNodes() (all nodeSet) {
@@ -68,6 +72,8 @@ type state struct {
 	newestRing int
 	left       mishaps
 	down       bool // the fault is in force
+
+	introducing, introduced nodeSet // the new members that have begun their first takeover, and completed it
 }
 
 // node is a machine with its gate and its disk.
@@ -224,9 +230,7 @@ func (w *world) step(n nodeID, e Event) {
 func (w *world) perform(n nodeID, action Action) {
 	switch a := action.(type) {
 	case Open:
-		w.nodes[n].open |= setOf(a.Slots...)
-		w.nodes[n].everOpen |= setOf(a.Slots...)
-		w.opened(updateID(a.ID))
+		w.open(n, a)
 	case Drain:
 		w.nodes[n].open &^= setOf(a.Slots...)
 		w.servedCall(n, a.ID).job = draining
@@ -247,7 +251,9 @@ func (w *world) perform(n nodeID, action Action) {
 		c := w.servedCall(n, a.ID)
 		c.job, c.epoch = findingUpdates, a.Epoch
 	case Finish:
-		w.finished(updateID(a.ID), a)
+		if w.isUpdate(a.ID) {
+			w.finished(updateID(a.ID), a)
+		}
 	case Verdict:
 		w.nodes[n].relays[idOf(a.Node)] = nodesOf(a.Via)
 	case TakingOver:
@@ -255,6 +261,17 @@ func (w *world) perform(n nodeID, action Action) {
 	case Publish, Revoking: // The world asks the machine for its terms.
 	default:
 		panic(fmt.Sprintf("the world does not know the action %T", a))
+	}
+}
+
+func (w *world) open(n nodeID, a Open) {
+	w.nodes[n].open |= setOf(a.Slots...)
+	w.nodes[n].everOpen |= setOf(a.Slots...)
+	switch {
+	case w.isUpdate(a.ID):
+		w.opened(updateID(a.ID))
+	case a.ID == introductionID:
+		w.introduced |= setOf(n)
 	}
 }
 

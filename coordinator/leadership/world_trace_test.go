@@ -121,6 +121,11 @@ func describeOutcome(to Message, a Answer) string {
 	return "granted"
 }
 
+func (p plan) String() string {
+	how := [...]string{"one phase", "without record", "with record"}[p.protocol]
+	return fmt.Sprintf("(slot %d at %v, by %v, %s)", p.slot, p.leader, p.coordinator, how)
+}
+
 func describeSlots(slots Slots) string { return describeList("slot", slots) }
 
 func describeUpdates(s updateSet) string { return describeList("update", slices.Collect(s.all)) }
@@ -140,7 +145,7 @@ func describeList[T any](noun string, list []T) string {
 type verdict string
 
 const (
-	steps         verdict = "steps"
+	states        verdict = "states"
 	bothDecided   verdict = "two updates decided"
 	bothLed       verdict = "two leaders"
 	tookOver      verdict = "takeovers"

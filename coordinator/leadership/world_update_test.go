@@ -65,6 +65,8 @@ func (u update) isUnderWay() bool { return u.stage != idle && u.stage != over }
 
 func (w *world) update(id updateID) (*update, plan) { return &w.updates[id-1], w.plans[id-1] }
 
+func (w *world) isUpdate(id ID) bool { return id >= 1 && int(id) <= len(w.plans) }
+
 func (w *world) updateIDs(yield func(updateID) bool) {
 	for i := range w.plans {
 		if !yield(updateID(i + 1)) {
@@ -137,7 +139,8 @@ func (w *world) offerCopies(o *offers, id updateID) {
 		owners &^= setOf(p.leader)
 	}
 	for owner := range owners.all {
-		o.add(w.connects(p.coordinator, owner), move{do: (*world).storeCopy, node: p.coordinator, peer: owner, update: id})
+		isFair := w.connects(p.coordinator, owner) && !w.isIsolated(p.coordinator)
+		o.add(isFair, move{do: (*world).storeCopy, node: p.coordinator, peer: owner, update: id})
 	}
 }
 
@@ -171,13 +174,14 @@ func (w *world) start(m move) {
 
 // opened lets an update through the gate. It reads at once, because a later read could only see more.
 func (w *world) opened(id updateID) {
-	if id == 0 || w.updates[id-1].stage != claiming {
+	u, p := w.update(id)
+	if u.stage != claiming {
 		return
 	}
-	u, p := w.update(id)
 	terms := w.terms(p.leader)
 	w.nodes[p.leader].updatedIn[p.slot] = terms.Epoch
-	u.stage, u.entered, u.seen = prepared, true, w.readQuorum(p)
+	u.stage, u.entered = prepared, true
+	u.seen = w.readQuorum(p)
 	if w.trace != nil {
 		w.say("update %d reads a quorum, and sees %v", id, describeUpdates(u.seen))
 	}
@@ -191,17 +195,26 @@ func (w *world) opened(id updateID) {
 	}
 }
 
-// readQuorum returns the updates that a leader sees whichever quorum answers. The model assumes that no absent node
-// does: that node alone has not revoked its term.
-func (w *world) readQuorum(p plan) (seen updateSet) {
-	r, absent := w.ringAt(p.leader), w.absentAt(p.leader)
-	readers := w.all &^ absent
-	if w.readsAbsentNodes {
-		readers = w.all
+// readQuorum returns the updates that a leader sees in the worst case. That may be a quorum with an absent node, which
+// alone has not revoked its term. So the read names the revocation.
+func (w *world) readQuorum(p plan) updateSet {
+	absent := w.absentAt(p.leader)
+	seen := w.seenByAnyQuorum(p, w.all)
+	if seen == w.seenByAnyQuorum(p, w.all&^absent) || w.dropped.readsNameRevocations {
+		return seen
 	}
+	for n := range absent.all {
+		w.say("%v reads from %v", p.leader, n)
+		w.hear(n, p.leader, Stamp{Revoked: w.terms(p.leader).Revoked(n.String())})
+	}
+	return seen
+}
+
+// seenByAnyQuorum returns the updates that a leader sees whichever of some nodes answer its read.
+func (w *world) seenByAnyQuorum(p plan, nodes nodeSet) (seen updateSet) {
 	for id := range w.updatesOf(p.slot).all {
 		holders := w.holdersOf(id)
-		if holders.has(p.leader) || !r.isQuorum(p.slot, readers&^holders, absent) {
+		if holders.has(p.leader) || !w.ringAt(p.leader).isQuorum(p.slot, nodes&^holders, w.absentAt(p.leader)) {
 			seen |= setOf(id)
 		}
 	}
@@ -278,9 +291,6 @@ func (w *world) judgeQuorum(id updateID) {
 
 // finished takes the outcome of a claim that has failed, or of a Confirm.
 func (w *world) finished(id updateID, f Finish) {
-	if id == 0 {
-		return
-	}
 	switch u, p := w.update(id); {
 	case u.stage == claiming:
 		w.say("update %d does not get its slot: %v", id, f.Result)
