@@ -6,10 +6,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -24,12 +27,32 @@ type termRig struct {
 }
 
 func withTerms(t *testing.T, nodes int, test func(r *termRig)) {
-	bubble(t, nodes, Options{}, func(base *rig) {
-		r := &termRig{rig: base, do: base.client()}
-		r.leader, r.second, r.third = r.ownersOf(ticket)
-		r.want("the first client", r.draw(r.leader), ":1")
-		time.Sleep(50 * time.Millisecond)
-		test(r)
+	bubble(t, nodes, Options{}, func(base *rig) { test(newTermRig(base)) })
+}
+
+func newTermRig(base *rig) *termRig {
+	r := &termRig{rig: base, do: base.client()}
+	r.leader, r.second, r.third = r.ownersOf(ticket)
+	r.want("the first client", r.draw(r.leader), ":1")
+	time.Sleep(50 * time.Millisecond)
+	return r
+}
+
+// withNewcomer is withTerms for three members, and a fourth node that alone knows of its join until spreadRing.
+func withNewcomer(t *testing.T, test func(r *termRig, newcomer *node, spreadRing func())) {
+	synctest.Test(t, func(t *testing.T) {
+		withRig(t, 3, Options{}, &rig{nonMember: "n4"}, func(base *rig) {
+			r, newcomer := newTermRig(base), base.nodes[base.nonMember]
+			join := ring.Event{Kind: ring.Join, Name: newcomer.name, Actor: 200, Weight: 1}
+			joined := route.View{Ring: replay(t, append(settledEvents(t, 3, r.names...), join))}
+			newcomer.setView(joined)
+			time.Sleep(time.Second)
+			test(r, newcomer, func() {
+				for _, n := range r.nodes {
+					n.setView(joined)
+				}
+			})
+		})
 	})
 }
 

@@ -43,6 +43,8 @@ type rig struct {
 	requestMemory budget.Limit // of all nodes
 	stepBytes     int          // likewise
 
+	nonMember string // a further node, which is not in the ring; "": none
+
 	realReads bool // replicas answer all reads themselves, and not by node.answers
 
 	tracer     *tracer      // sees every call; nil: none does
@@ -147,6 +149,9 @@ func withRig(t rapid.TB, n int, opts Options, r *rig, test func(r *rig)) {
 	r.stop = stop
 	for _, name := range r.names {
 		r.nodes[name] = r.start(ctx, name, opts, table)
+	}
+	if r.nonMember != "" {
+		r.nodes[r.nonMember] = r.start(ctx, r.nonMember, opts, table)
 	}
 	defer r.close()
 	test(r)

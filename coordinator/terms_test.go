@@ -458,3 +458,39 @@ func TestSuspendCommits(t *testing.T) {
 		r.want("the later transaction", <-later, ":4")
 	})
 }
+
+// Rule 4: a takeover leaves out a node whose join the members have not heard of. That node commits only once they have, and
+// then knows what they have revoked.
+func TestNewcomerWaitsWithItsCommit(t *testing.T) {
+	t.Parallel()
+	withNewcomer(t, func(r *termRig, newcomer *node, spreadRing func()) {
+		reply := r.drawLocked(newcomer, func() {
+			r.whileAbsent(r.leader, func() { r.want("the successor's client", r.draw(r.second), ":2") })
+			time.AfterFunc(time.Second/2, spreadRing)
+		})
+		r.want("the newcomer's client", reply, ":3")
+	})
+}
+
+// Rule 6: neither does such a node store a record, whose term may be revoked. The transaction does without it.
+func TestNewcomerStoresNoRecord(t *testing.T) {
+	t.Parallel()
+	withNewcomer(t, func(r *termRig, newcomer *node, spreadRing func()) {
+		r.leader.setView(newcomer.View())
+		r.setFate(func(_, to string, kind uint8) fate {
+			if kind == peer.KindCommitRecord && to != newcomer.name {
+				return overtaken
+			}
+			return fate{}
+		})
+		reply := r.begin((*termRig).drawWithRecord, r.leader)
+		time.Sleep(route.MaxHedgeDelay)
+		if r.count(peer.KindCommitRecord) != 3 || newcomer.replica.CommitRecords().Len() > 0 {
+			r.t.Errorf("%d nodes were asked, and the newcomer holds %d records", r.count(peer.KindCommitRecord), newcomer.replica.CommitRecords().Len())
+		}
+		r.want("the client", <-reply, ":2")
+		spreadRing()
+		time.Sleep(time.Second)
+		r.want("whether it is still a newcomer", fmt.Sprint(newcomer.Leadership.IsNewcomer()), "false")
+	})
+}

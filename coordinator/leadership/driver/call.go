@@ -28,7 +28,7 @@ func (n *Node) Serve(from string, body []byte, to route.Answerer) {
 
 // Receive hands a message to the machine. reply is called once, and must not block.
 func (n *Node) Receive(from string, m leadership.Message, reply func(leadership.Answer)) {
-	if m.Kind == leadership.KindRequest && n.hasResigned(from) { // until this node hears that it is back, it would revoke its term again
+	if n.isEarly(from, m.Kind) {
 		time.AfterFunc(route.PollInterval, func() { reply(leadership.Answer{}) })
 		return
 	}
@@ -41,6 +41,17 @@ func (n *Node) Receive(from string, m leadership.Message, reply func(leadership.
 	if m.Kind == leadership.KindRequest || m.Kind == leadership.KindRecall {
 		time.AfterFunc(QueueWait, func() { n.Step(leadership.Expired{ID: id}) })
 	}
+}
+
+// isEarly reports whether a message is refused until this node has news of its sender.
+func (n *Node) isEarly(from string, kind leadership.Kind) bool {
+	switch kind {
+	case leadership.KindRequest:
+		return n.hasResigned(from) // until this node hears that it is back, it would revoke its term again
+	case leadership.KindBarrier:
+		return n.isStranger(from)
+	}
+	return false
 }
 
 // send sends a message, and gives the machine its outcome.

@@ -138,9 +138,14 @@ func (n *Node) StartTakeover() {
 
 // FinishTakeover runs the takeover that is due, if there is one, so that no client has to wait for it.
 func (n *Node) FinishTakeover() {
+	began := time.Now()
+	n.runTakeover(func() bool { return time.Since(began) >= Patience })
+}
+
+func (n *Node) runTakeover(giveUp func() bool) leadership.Result {
 	n.refresh()
-	began, id := time.Now(), n.newID()
-	n.await(id, leadership.Acquire{ID: id}, nil, func() bool { return time.Since(began) >= Patience })
+	id := n.newID()
+	return n.await(id, leadership.Acquire{ID: id}, nil, giveUp).Result
 }
 
 // enter begins a command if this node leads its slots. It reads the term first: a new one closes all slots before it

@@ -47,6 +47,7 @@ type Node struct {
 	terms      atomic.Pointer[leadership.Terms]
 	seen       seen
 	lastID     atomic.Uint64
+	newcomer   atomic.Bool
 	draining   atomic.Bool  // mu.drains is not empty
 	lastChange atomic.Int64 // when it last acquired a slot that a rival may have led, Unix ms
 	usualClaim atomic.Pointer[usualClaim]
@@ -79,6 +80,7 @@ func New(host Host, router *route.Router, r *replica.Replica, log *slog.Logger) 
 	n.mu.callers, n.mu.replies = map[leadership.ID]*caller{}, map[leadership.ID]func(leadership.Answer){}
 	n.mu.verdicts = map[string]chan struct{}{}
 	n.terms.Store(new(n.mu.machine.Terms()))
+	n.newcomer.Store(!n.isMember(router.Self()))
 	return n
 }
 

@@ -148,8 +148,13 @@ func (n *Node) suspect(node string) (verdict <-chan struct{}) {
 	return verdict
 }
 
-// Run finds relays and recalls the slots of outsiders, until ctx ends.
+// Run introduces a newcomer, finds relays and recalls the slots of outsiders, until ctx ends.
 func (n *Node) Run(ctx context.Context) {
+	if n.IsNewcomer() {
+		var introduction sync.WaitGroup
+		defer introduction.Wait()
+		introduction.Go(func() { n.introduce(ctx) })
+	}
 	watch, recall := time.NewTicker(watchInterval), time.NewTicker(wire.MaxMessageAge)
 	defer watch.Stop()
 	defer recall.Stop()
