@@ -48,92 +48,99 @@ func short(testing.TB) {}
 
 var medium, long = testenv.Medium, testenv.Long
 
+// Most of these are coarse, and say so in their names: see [scenario].
 var exhaustiveCases = []modelCase{
 	{
-		name: "handover", level: short, floors: verdicts{bothDecided: 4},
+		name: "handover", level: short,
 		scenario: newScenario(threeNodes, noFault, at("B"), at("C")).withRetry(),
+		floors:   verdicts{bothDecided: 4},
 	},
 	{
-		name: "three_claims", level: short, floors: verdicts{bothDecided: 200},
+		name: "three_claims", level: short,
 		scenario: newScenario(threeNodes, noFault, at("A"), at("B"), at("C")),
+		floors:   verdicts{bothDecided: 200},
 	},
 	{
-		name: "handover_after_commit", level: short, floors: verdicts{bothDecided: 10},
+		name: "handover_after_commit", level: short,
 		scenario: newScenario(threeNodes, noFault, commit(withRecord, "C", "A"), at("B")).withRetry(),
+		floors:   verdicts{bothDecided: 10},
 	},
 	{
-		name: "former_owner_coarse", level: short, floors: verdicts{bothDecided: 10},
+		name: "former_owner_coarse", level: short,
 		scenario: newScenario(join[2:], noFault, at("C"), at("A")).ledBy("C").coarsely().
 			after(newRing("A"), newRing("B"), newRing("D")),
+		floors: verdicts{bothDecided: 10},
 	},
 	{
-		name: "cut_link_coarse", level: short, floors: verdicts{bothDecided: 10, relayed: 100},
+		name: "cut_link_coarse", level: short,
 		scenario: newScenario(threeNodes, cut("AB"), at("A"), at("B")).withRetry().coarsely(),
+		floors:   verdicts{bothDecided: 10, relayed: 100},
 	},
 	{
-		name: "cut_from_coordinator_coarse", level: short, floors: verdicts{bothDecided: 40, lostLock: 90},
+		name: "cut_from_coordinator_coarse", level: short,
 		scenario: newScenario(threeNodes, cut("AB"), commit(withRecord, "B", "A"), at("C")).coarsely(),
+		floors:   verdicts{bothDecided: 40, lostLock: 90},
 	},
 	{
-		name: "lost_lock_coarse", level: short, floors: verdicts{bothDecided: 6, lostLock: 20},
+		name: "lost_lock_coarse", level: short,
 		scenario: newScenario(threeNodes, cut("AB"), commit(withRecord, "B", "A"), at("A")).coarsely().
 			after(begun(1)),
+		floors: verdicts{bothDecided: 6, lostLock: 20},
 	},
 	{
-		name: "cut_from_owners_coarse", level: short, floors: verdicts{bothDecided: 3},
+		name: "cut_from_owners_coarse", level: short,
 		scenario: newScenario(fiveNodes, cut("AB", "AC"), at("A"), at("B")).coarsely(),
+		floors:   verdicts{bothDecided: 3},
 	},
 	{
-		name: "leader_fails_coarse", level: medium, floors: verdicts{bothDecided: 10, tookOver: 50, confirmed: 300, foundMissed: 20000},
+		name: "leader_fails_coarse", level: medium,
 		scenario: newScenario(threeNodes, failing("A"), at("A"), at("B")).coarsely(),
+		floors:   verdicts{bothDecided: 10, tookOver: 50, confirmed: 300, foundMissed: 20000},
 	},
 	{
-		name: "cut_link", level: long, floors: verdicts{bothDecided: 1, relayed: 1},
+		name: "cut_link", level: long,
 		scenario: newScenario(threeNodes, cut("AB"), at("A"), at("B")).withRetry(),
+		floors:   verdicts{bothDecided: 700, relayed: 10000},
 	},
 	{
-		name: "cut_from_owners_retry_coarse", level: long, floors: verdicts{bothDecided: 1, relayed: 1},
+		name: "cut_from_owners_retry_coarse", level: long,
 		scenario: newScenario(fourNodes, cut("AB", "AC"), at("A"), at("B")).withRetry().coarsely(),
+		floors:   verdicts{bothDecided: 400, relayed: 50000},
 	},
 	{
-		name: "leader_fails", level: long, floors: verdicts{bothDecided: 1, tookOver: 1, confirmed: 1, foundMissed: 1},
-		scenario: newScenario(threeNodes, failing("A"), at("A"), at("B")),
-	},
-	{
-		name: "leader_restarts_coarse", level: long, floors: verdicts{bothDecided: 1, tookOver: 1, restarted: 1},
+		name: "leader_restarts_coarse", level: long,
 		scenario: newScenario(threeNodes, failing("A"), at("A"), at("B")).coarsely().with(mishaps{restarts: 1}),
+		floors:   verdicts{bothDecided: 40, tookOver: 400, restarted: 10000},
 	},
 	{
-		name: "lock_holder_fails_coarse", level: long, floors: verdicts{bothDecided: 1, tookOver: 1, lostLock: 1},
+		name: "lock_holder_fails_coarse", level: long,
 		scenario: newScenario(threeNodes, failing("A"), commit(withRecord, "C", "A"), at("B")).coarsely(),
+		floors:   verdicts{bothDecided: 100, tookOver: 100, lostLock: 6000},
 	},
 	{
-		name: "lock_holder_fails_without_record_coarse", level: long, floors: verdicts{bothDecided: 1, tookOver: 1, foundMissed: 1},
+		name: "lock_holder_fails_without_record_coarse", level: long,
 		scenario: newScenario(threeNodes, failing("A"), commit(withoutRecord, "C", "A"), at("B")).coarsely(),
+		floors:   verdicts{bothDecided: 100, tookOver: 200, foundMissed: 1000},
 	},
 	{
-		name: "leader_fails_in_commit_coarse", level: long, floors: verdicts{bothDecided: 1, tookOver: 1, refusedRecord: 1},
+		name: "leader_fails_in_commit_coarse", level: long,
 		scenario: newScenario(threeNodes, failing("A"), commit(withRecord, "A", "A"), at("B")).coarsely(),
+		floors:   verdicts{bothDecided: 700, tookOver: 100, refusedRecord: 2000},
 	},
 	{
-		name: "coordinator_fails_coarse", level: long, floors: verdicts{bothDecided: 1, tookOver: 1, refusedRecord: 1},
+		name: "coordinator_fails_coarse", level: long,
 		scenario: newScenario(threeNodes, failing("C"), commit(withRecord, "C", "A"), at("A")).coarsely(),
+		floors:   verdicts{bothDecided: 400, tookOver: 60, refusedRecord: 1000},
 	},
 	{
-		name: "coordinator_fails_without_record_coarse", level: long, floors: verdicts{bothDecided: 1, tookOver: 1, foundMissed: 1},
-		scenario: newScenario(threeNodes, failing("C"), commit(withoutRecord, "C", "A"), at("B")).coarsely(),
-	},
-	{
-		name: "join_coarse", level: long, floors: verdicts{bothDecided: 1},
+		name: "join_coarse", level: long,
 		scenario: newScenario(join, noFault, at("C"), at("D")).coarsely(),
+		floors:   verdicts{bothDecided: 300},
 	},
 	{
-		name: "leave_coarse", level: long, floors: verdicts{bothDecided: 1},
+		name: "leave_coarse", level: long,
 		scenario: newScenario(leave, noFault, at("C"), at("D")).coarsely(),
-	},
-	{
-		name: "leader_fails_without_record_coarse", level: long, floors: verdicts{bothDecided: 1, tookOver: 1, foundMissed: 1},
-		scenario: newScenario(threeNodes, failing("A"), commit(withoutRecord, "A", "A"), at("B")).coarsely(),
+		floors:   verdicts{bothDecided: 300},
 	},
 }
 
@@ -179,8 +186,8 @@ var boundedCases = []modelCase{
 	},
 	{
 		name: "stand_ins", level: short, deviations: 1,
-		scenario: newScenario(fiveNodes, noFault, at("D"), at("E")),
-		floors:   verdicts{bothDecided: 2},
+		scenario: newScenario(fiveNodes, noFault, at("D"), at("E"), at("D")),
+		floors:   verdicts{bothDecided: 60},
 	},
 	{
 		name: "unheard_term", level: medium, deviations: 2,
@@ -250,8 +257,20 @@ var boundedCases = []modelCase{
 			after(begun(1)),
 		floors: verdicts{bothDecided: 7, tookOver: 10},
 	},
+	{
+		name: "leader_fails_without_record", level: medium, deviations: 2,
+		scenario: newScenario(threeNodes, failing("A"), commit(withoutRecord, "A", "A"), at("B")).with(healing).
+			after(begun(1), committing(1)),
+		floors: verdicts{bothDecided: 10, tookOver: 10, foundMissed: 50},
+	},
+	{
+		name: "leader_fails_deeply", level: long, deviations: 5,
+		scenario: newScenario(threeNodes, failing("A"), at("A"), at("B")).with(healing),
+		floors:   verdicts{bothDecided: 400, tookOver: 40, confirmed: 400, foundMissed: 4000},
+	},
 }
 
+// Each of these drops an assumption, and has to end in a conflict.
 var assumptionCases = []modelCase{
 	{
 		name: "joining_coordinator", deviations: 1,
@@ -333,6 +352,8 @@ func (s scenario) after(moves ...move) scenario {
 	s.prelude = slices.Concat(s.prelude, moves)
 	return s
 }
+
+// The functions below are the moves with which scenarios begin.
 
 func begun(id updateID) move      { return move{do: (*world).start, update: id} }
 func committing(id updateID) move { return move{do: (*world).checkLock, update: id} }
