@@ -9,7 +9,7 @@ type Confirm struct {
 	ID     ID
 	Slots  Slots
 	Term   Term
-	Since  int64  // when the update began, in Unix ms; only members without terms use it
+	Since  int64  // when the update began, in Unix ms; only members of the previous release use it
 	Leader string // has committed the update under its lock, and need not be asked; may be ""
 }
 

@@ -13,6 +13,10 @@
 //	confirm.go   what becomes of an update whose term was revoked
 //	round.go     one message to several nodes, which all of the above use
 //
+// Each slot is stored on N owners, and any two quorums of them overlap. A fallback is another member, which stores a copy in
+// place of an owner. A transaction's coordinator locks its slots at their leaders, and commits by storing a commit record,
+// which has all of its writes, on a quorum of any members.
+//
 // # While all nodes answer
 //
 // Each node routes a slot's commands by its own view, and views can differ. So a node first requests the slot from its
@@ -24,15 +28,17 @@
 //
 // A node does all its work in a term, which is a number that belongs to the node and not to a slot.
 //
-//  1. A node skips a peer only if a witness, which is any third member, cannot reach that peer either. The peer is then
-//     absent. If a witness reaches the peer, only a link has failed, and the witness relays the node's messages.
+//  1. A node that cannot reach a peer asks some other members, the witnesses. If one of them reaches the peer, only a link has
+//     failed, and that witness relays the node's messages. If at least one answers, and none reaches the peer, the peer is
+//     absent, and the node skips it.
 //  2. In the quorums of an update, a fallback counts only in place of owners that are absent, or that refuse.
 //  3. Work belongs to the term in which it began. A node ends its term, and so gives up its slots, when it hears that the
 //     term is revoked.
 //  4. Before a node leads in place of an absent rival, it runs a takeover: all other members revoke the rival's terms,
 //     finish their commits, and recover their commit records.
 //  5. A member stores a copy first, and then answers with what it has revoked. An update succeeds if a quorum has stored it
-//     before the revocation of its term, or if no rival has updated its slot. Otherwise it is uncertain.
+//     before the revocation of its term, or if no rival has updated its slot. Otherwise it is uncertain. The reads of an
+//     update name the revocation too, in case they reach the node that was skipped.
 //  6. A member refuses a commit record of a revoked term, and a coordinator is never the first to store its own record. A
 //     transaction whose record all have refused runs again. A commit without a record follows rule 5.
 //  7. A coordinator commits only if it has revoked none of the terms in which the leaders have granted its locks.
@@ -53,9 +59,9 @@
 //
 // # What stays possible
 //
-// Any two nodes are witnesses for each other, so both sides of a partition lead. Terms are not stored, so a member that
-// restarts beside a fault knows of a revocation only once it has reached another member that does. And an uncertain update
-// has no undo.
+// Two connected nodes suffice to declare all others absent, so both sides of a partition lead. Nothing here is stored on
+// disk. A member that restarts forgets what it has revoked and which slots it has updated, so a restart beside a fault is a
+// second fault. And an uncertain update has no undo.
 //
 // The package must never do I/O, block, or read a clock.
 package leadership

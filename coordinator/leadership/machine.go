@@ -66,7 +66,7 @@ func (e Received) apply(m *Machine) {
 	m.requests = append(m.requests, r)
 	switch e.Kind {
 	case KindRequest, KindRecall:
-		m.setAbsent(e.From, false) // it is worth asking the witnesses again
+		m.setAbsent(e.From, false) // it has returned, so this node requests its own slots anew
 	case KindWitness:
 		m.emit(Probe{e.ID, e.Subject})
 	case KindBarrier:

@@ -19,7 +19,7 @@ type takeovers struct {
 	needsRecovery                bool  // a commit record may have lost its coordinator
 
 	fenced    map[string]bool     // the absent nodes that the required takeover covers
-	covered   map[string]handover // the same for each rival's latest grant
+	covered   map[string]handover // each rival's last handover for which a takeover was required
 	handovers uint64              // how often this node has given up slots whose commits may not be over
 }
 
@@ -99,7 +99,7 @@ func (m *Machine) sendBarrier(absent []string) {
 	m.askMembers(Message{Kind: KindBarrier, Absent: absent, Revocations: m.terms.allRevoked()})
 }
 
-// askMembers sends a message to all members. An absent one reads it when it wakes, before anything else from this node.
+// askMembers sends a message to all members. Nothing waits for an absent one, which may read it when it wakes.
 func (m *Machine) askMembers(msg Message) {
 	for _, node := range m.terms.Absent {
 		m.send(0, node, msg)

@@ -59,7 +59,7 @@ func (m *Machine) endInquiry(r *round) {
 	case r.via != "":
 		m.setAbsent(r.Subject, false)
 		m.endRoundsThatMiss(r.Subject, Retry)
-	case r.missed, len(m.rivals.members()) == 1: // the last member has no witness that the others have left
+	case r.missed, slices.Equal(m.rivals.members(), []string{m.self}): // the last member has no witness that the others have left
 		m.skip(r.Subject)
 	default:
 		m.endRoundsThatMiss(r.Subject, NoWitness)
@@ -82,10 +82,10 @@ func (m *Machine) skip(node string) {
 	}
 }
 
-// Resigned says that a peer is ejected, and has given up its slots. It is its own witness.
-type Resigned struct{ Node string }
+// PeerResigned says that a peer is ejected, and has given up its slots. It is its own witness.
+type PeerResigned struct{ Node string }
 
-func (e Resigned) apply(m *Machine) { m.skip(e.Node) }
+func (e PeerResigned) apply(m *Machine) { m.skip(e.Node) }
 
 // Returned says that an absent peer answers again, and is in service.
 type Returned struct{ Node string }

@@ -130,7 +130,7 @@ func (w *world) noticeReturn(m move) {
 
 func (w *world) noticeEjection(m move) {
 	w.say("%v hears that %v is ejected", m.node, m.peer)
-	w.step(m.node, Resigned{m.peer.String()})
+	w.step(m.node, PeerResigned{m.peer.String()})
 }
 
 func (w *world) endTerm(m move) {

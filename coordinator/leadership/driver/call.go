@@ -73,7 +73,7 @@ func (n *Node) send(s leadership.Send) {
 	failed := func() {
 		switch {
 		case isSkipped():
-			n.Step(leadership.Resigned{Node: s.To})
+			n.Step(leadership.PeerResigned{Node: s.To})
 		case !n.router.Direct().Up(s.To):
 			n.Step(leadership.Unanswered{Round: s.Round, From: s.To, Witnesses: n.witnessesOf(s.To)})
 		default: // it is busy, or the connection is just breaking

@@ -7,5 +7,5 @@
 //	watch.go     follows the ring and the failure detector
 //	newcomer.go  keeps a node that has just joined out of commits, until the members know it
 //
-// The package has all timers of leadership. It must never decide by one who leads.
+// The package has all timers of leadership. No timer may decide who leads.
 package driver

@@ -45,9 +45,13 @@ func (g *gate) enter(slot uint16) (since int64, ok bool) {
 		if !g.admits(word) {
 			return 0, false
 		}
-		if g.slots[slot].CompareAndSwap(word, word+1) {
+		if !g.slots[slot].CompareAndSwap(word, word+1) {
+			continue
+		}
+		if g.admits(word) { // closeAll changes no word, and its caller may have found the slot idle since the first check
 			return timeOf(word), true
 		}
+		g.exit([]uint16{slot})
 	}
 }
 
