@@ -494,3 +494,20 @@ func TestNewcomerStoresNoRecord(t *testing.T) {
 		r.want("whether it is still a newcomer", fmt.Sprint(newcomer.Leadership.IsNewcomer()), "false")
 	})
 }
+
+// A coordinator that is cut off stops waiting for its record when that is no hiccup any more. The locks that it has granted
+// itself end at once, so that its other clients do not wait for their lease.
+func TestCutOffCoordinatorGivesUpInTime(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		r.fateOf(r.leader, fate{loseRequest: true}, peer.KindCommitRecord)
+		reply := r.begin((*termRig).drawWithRecord, r.leader)
+		r.setDown(r.leader.name, true)
+		began := time.Now()
+		r.want("the client", <-reply, txn.ErrUncertain.Error())
+		time.Sleep(txn.LockLease / 10)
+		if took := time.Since(began); took > txn.LockLease/4 || r.leader.locks.AnyLocked() {
+			r.t.Errorf("after %v, a slot is locked: %v", took, r.leader.locks.AnyLocked())
+		}
+	})
+}

@@ -80,10 +80,12 @@ func (t *twoPhase) hasCommittedAt(l *leader) bool {
 }
 
 // abandonIfUncertain returns the error of a commit that has failed. If the commit may yet take effect, it revokes the
-// term: no barrier waits for it any more.
+// term: no barrier waits for it any more. The leaders resolve the transaction when its leases expire, and this node at once.
 func (t *twoPhase) abandonIfUncertain(err error) error {
 	if err == ErrUncertain {
 		t.m.Leadership.Step(leadership.Abandon{Term: t.term})
+		t.lease.stop()
+		t.m.locks.expireLease(t.lease.id)
 	}
 	return err
 }
