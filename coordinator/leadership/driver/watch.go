@@ -2,7 +2,6 @@ package driver
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -183,7 +182,15 @@ func (n *Node) watchPeers(outages map[string]*outage) {
 	n.refresh()
 	n.router.DropIdleRelays()
 	down := slices.DeleteFunc(n.otherMembers(), func(node string) bool { return n.isConnecting(node) || n.router.Direct().Up(node) })
-	maps.DeleteFunc(outages, func(node string, _ *outage) bool { return !slices.Contains(down, node) })
+	for node, o := range outages {
+		if slices.Contains(down, node) {
+			continue
+		}
+		delete(outages, node)
+		if o.logged && n.router.Direct().Up(node) {
+			n.log.Info("the link to another node works again, and needs no relay", "node", node)
+		}
+	}
 	now := time.Now()
 	for _, node := range down {
 		if outages[node] == nil {

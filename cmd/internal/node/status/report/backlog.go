@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -20,7 +21,9 @@ func (s Status) Backlog(age time.Duration) []string {
 				say(m, "is not seen by %s", one.By)
 			}
 		}
-		switch {
+		switch cut := s.cutFrom(m.Name); {
+		case len(cut) > 0:
+			say(m, "has a cut link to %s", strings.Join(cut, ", "))
 		case !m.Up():
 			say(m, "is down")
 		case m.Lag < 0:

@@ -113,9 +113,13 @@ func (s Status) addAbsent(missed []string, out *Findings) {
 			"If one has lost its disk, start it with an empty --data-dir. Only if one is gone for good%s:", meanwhile, s.removalRisk(ended...)).
 			run(s.removalCommand(ended...))
 	}
+	var first string
+	if len(silent) > 1 && len(silent) == len(s.Members)-1 {
+		first = s.Self + " reaches no other member, so it may be the one that is cut off: ask another node before you change anything. Then "
+	}
 	for _, name := range silent {
-		out.do("%s does not answer, and may still be running", name).advise("see whether its process is frozen, its machine down, or the network cut. "+
-			"It catches up by itself when it is back; if it is gone for good%s:", s.removalRisk(name)).run(s.removalCommand(name))
+		out.do("%s does not answer, and may still be running", name).advise("%ssee whether its process is frozen, its machine down, or the network cut. "+
+			"It catches up by itself when it is back; if it is gone for good%s:", first, s.removalRisk(name)).run(s.removalCommand(name))
 	}
 }
 

@@ -38,7 +38,7 @@ func (s Status) RestartRisks() (risks []string) {
 	var copies int64
 	for _, m := range s.Members {
 		copies += m.Slots
-		if fault := faultOf(m); fault != "" {
+		if fault := s.faultOf(m); fault != "" {
 			risks = append(risks, fault)
 		}
 	}
@@ -63,7 +63,7 @@ func (s Status) StopRisks(stopping, owners, pending []string) (risks []string) {
 		if m.Condition == "noquorum" { // in other slots: it still serves as a replica
 			m.Condition = "ok"
 		}
-		if fault := faultOf(m); slices.Contains(stopping, m.Name) {
+		if fault := s.faultOf(m); slices.Contains(stopping, m.Name) {
 			absent++
 		} else if fault != "" {
 			faults = append(faults, fault)
@@ -87,14 +87,16 @@ func (s Status) StopRisks(stopping, owners, pending []string) (risks []string) {
 }
 
 // faultOf says why a member cannot be counted on for a quorum; "": it can.
-func faultOf(m Member) string {
+func (s Status) faultOf(m Member) string {
 	var blind []string
 	for _, o := range m.SeenBy {
 		if o.State != "up" {
 			blind = append(blind, o.By)
 		}
 	}
-	switch {
+	switch cut := s.cutFrom(m.Name); {
+	case len(cut) > 0:
+		return fmt.Sprintf("%s has a cut link to %s", m.Name, strings.Join(cut, ", "))
 	case IsDown(m):
 		return m.Name + " is down"
 	case !answered(m):
