@@ -322,3 +322,35 @@ func TestGoodbyeMarksPeerAsLeft(t *testing.T) {
 		}
 	})
 }
+
+// A peer that no longer hears this node is suspected although it says that it is busy, and stays so when it answers an old
+// request. Only a pong shows that it hears again.
+func TestDeafPeerIsSuspected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		held := make(chan *Request, 1)
+		a, _ := n.pair(t, nil, func(r *Request) { held <- r })
+		got := start(t, a, "b", "x", 10_000)
+		r := <-held
+		sayBusy := func(length time.Duration) {
+			for began := time.Now(); time.Since(began) < length; time.Sleep(pingAfter / 2) {
+				r.Delayed(Busy)
+			}
+		}
+		if sayBusy(2 * time.Second); !a.Up("b") {
+			t.Error("a busy peer that hears is suspected")
+		}
+		gate := r.link.conn.(*conn).freeze()
+		if sayBusy(2 * time.Second); a.Up("b") {
+			t.Error("a deaf peer is not suspected")
+		}
+		r.Reply(nil)
+		if o := <-got; o.err != nil || a.Up("b") {
+			t.Errorf("after its late answer (%v), it is up: %v", o.err, a.Up("b"))
+		}
+		close(gate)
+		if time.Sleep(pingAfter); !a.Up("b") {
+			t.Error("it hears again, and is still suspected")
+		}
+	})
+}

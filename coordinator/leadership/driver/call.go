@@ -120,10 +120,11 @@ func (n *Node) probe(node string) bool {
 	if !direct.Up(node) || !direct.Speaks(node, peer.VersionTerms) || n.hasResigned(node) {
 		return false
 	}
-	over := make(chan struct{}, 2)
-	stop := route.AfterCondition(func() bool { return !direct.Up(node) }, func() { over <- struct{}{} })
+	reached := make(chan bool, 2)
+	stop := route.AfterCondition(func() bool { return !direct.Up(node) }, func() { reached <- false })
 	defer stop()
-	direct.Call(node, peer.Foreground, peer.KindLeadership, nil, time.Now().Add(callTimeout), func(peer.Reply) { over <- struct{}{} })
-	<-over
-	return direct.Up(node) // a node that is merely busy is reached
+	direct.Call(node, peer.Foreground, peer.KindLeadership, nil, time.Now().Add(callTimeout), func(peer.Reply) {
+		reached <- direct.Up(node) // a node that is merely busy is reached
+	})
+	return <-reached
 }
