@@ -13,6 +13,9 @@ const (
 	// longestWait and settledWait are from the manual's table of timeouts: for a fault that has just begun, and for a
 	// request that was not forwarded into it.
 	longestWait, settledWait = 4 * time.Second, time.Second
+	// cutOffWait is for the clients of a node that has lost its quorum. A request can wait for the lock of an uncertain
+	// transaction, or for the command before it in its pipeline, and then for its own timeout.
+	cutOffWait = 2 * longestWait
 	// contendedWait is that table's limit while other transactions hold the same slots.
 	contendedWait = 20 * time.Second
 	// leastWins is the floor of judged wins for each contest, and leastServed that of judged attempts for each node.
@@ -133,6 +136,8 @@ func (l *exclusiveLoad) checkLiveness(v violations, f exclusionFault, fault, two
 			return fault.to - a.began + longestWait
 		case f.cutsOneLink() && steady.from <= a.began && a.began < steady.to:
 			return settledWait
+		case !f.servesAll && a.node == l.victim && fault.overlaps(a):
+			return cutOffWait
 		}
 		return longestWait
 	})

@@ -256,7 +256,9 @@ func TestOldValueReadAgain(t *testing.T) {
 					if err := c.Fault(fault); err != nil {
 						t.Fatal(err)
 					}
-					time.Sleep(2 * time.Second)
+					if strings.HasPrefix(fault, "slow") { // a cut link would have a relay by then
+						time.Sleep(2 * time.Second)
+					}
 					fmt.Fprint(writer.conn, "SET k new\r\n") // its reply waits for n3 to hear of it
 					time.Sleep(10 * time.Millisecond)
 					listener.was("the write", "k")
