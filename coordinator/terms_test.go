@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -509,5 +510,16 @@ func TestCutOffCoordinatorGivesUpInTime(t *testing.T) {
 		if took := time.Since(began); took > txn.LockLease/4 || r.leader.locks.AnyLocked() {
 			r.t.Errorf("after %v, a slot is locked: %v", took, r.leader.locks.AnyLocked())
 		}
+	})
+}
+
+// A command whose node has fallen silent since it was routed goes to the next owner, and is not uncertain.
+func TestOutdatedRoute(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		args := [][]byte{[]byte("INCR"), []byte(ticket)}
+		x := &forward.Exec{Proto: 2, Commands: []forward.Command{{Slot: key(ticket).Slot, Class: command.RMW, Key: key(ticket), Args: args}}}
+		r.whileAbsent(r.leader, func() { r.third.Forward(context.Background(), r.leader.name, x) })
+		r.want("the client", fmt.Sprintf("%q %v", x.Commands[0].Reply, x.Commands[0].Err), `":2\r\n" <nil>`)
 	})
 }
