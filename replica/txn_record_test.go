@@ -4,6 +4,7 @@ import (
 	"errors"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,6 +24,24 @@ func (g *rig) record(b CommitRecordBatch) error {
 	b.Done = func(err error) { done <- err }
 	g.CommitRecords().Write(&b)
 	return <-done
+}
+
+// The holder of a large record leaves its coordinator more time, unless a takeover waits.
+func TestLargeRecordIsStaleLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := startRig(t, storage.Options{FS: vfs.NewMem()}, Options{Lanes: 1})
+		defer g.close()
+		cells := []wire.KeyedCell{{Key: keyOf(1), Cell: newCell(t, strings.Repeat("a", slowestCommitRate))}}
+		if err := g.record(CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: wire.TxnID{7}, Cells: cells}}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(1500 * time.Millisecond)
+		early, urgent := g.CommitRecords().ClaimStale(time.Second), g.CommitRecords().ClaimStale(-time.Second)
+		time.Sleep(2500 * time.Millisecond)
+		if late := g.CommitRecords().ClaimStale(time.Second); len(early) != 0 || len(urgent) != 1 || len(late) != 1 {
+			t.Errorf("claimed early: %v, urgently: %v, late: %v", early, urgent, late)
+		}
+	})
 }
 
 // A commit record stays until it is deleted, also across a restart. While it exists, and for a
