@@ -17,6 +17,7 @@ func TestSitesMoveAwaitsARunningWrite(t *testing.T) {
 		s.want("eu1", "SET a 0", "OK")
 		s.want("eu1", "DQUORUM R 3", "OK")
 		s.slowDown("eu1", "eu3", 2*time.Second)
+		s.await("eu1", "SET {a}other x", "OK") // after a late change of the ring, eu1 needs eu3's grant again
 		written := make(chan string, 1)
 		go func() { written <- s.do("eu1", "SET a 7") }() // eu1 leads its slot, and reads first, as it may replace a counter
 		time.Sleep(wanDelay)

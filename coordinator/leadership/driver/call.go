@@ -9,7 +9,8 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
-// callTimeout only ends a call to a peer that answers pings. The failure detector suspects a silent one much earlier.
+// callTimeout only ends a call to a peer that answers pings, and [wire.Patience] extends it, so that a very slow link still
+// carries a grant. The failure detector suspects a silent peer much earlier.
 const callTimeout = wire.MaxBusy / 2
 
 // Serve answers a peer.KindLeadership request. It never blocks. An empty request is a witness's probe.
