@@ -523,3 +523,20 @@ func TestOutdatedRoute(t *testing.T) {
 		r.want("the client", fmt.Sprintf("%q %v", x.Commands[0].Reply, x.Commands[0].Err), `":2\r\n" <nil>`)
 	})
 }
+
+// A coordinator that the leader suspects loses its locks with their lease, although its renewals still arrive.
+func TestSuspectedCoordinatorRenewsInVain(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		reply := r.drawLocked(r.third, func() {
+			r.whileAbsent(r.third, func() {
+				began := time.Now()
+				r.want("the leader's client", r.draw(r.leader), ":2")
+				if took := time.Since(began); took > txn.LockLease*5/4 {
+					r.t.Errorf("it has waited for %v", took)
+				}
+			})
+		})
+		r.want("the transaction", reply, ":3")
+	})
+}

@@ -65,6 +65,9 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 		p.abortPrepared(m.ID, false)
 		return a
 	case MsgRenew:
+		if contact := p.router.Status(node).Contact; contact == route.Paused || contact == route.Silent {
+			return Response{State: locktable.Waiting} // a coordinator that sends but no longer hears must not keep its locks
+		}
 		return Response{State: p.renewLease(m.ID, m.Refusal)}
 	case msgFindRecord:
 		return Response{Writes: p.localRecord(m.ID)}
