@@ -29,7 +29,7 @@ func (n *Node) Serve(from string, body []byte, to route.Answerer) {
 
 // Receive hands a message to the machine. reply is called once, and must not block.
 func (n *Node) Receive(from string, m leadership.Message, reply func(leadership.Answer)) {
-	if n.isEarly(from, m.Kind) {
+	if n.isEarly(from, m) {
 		time.AfterFunc(route.PollInterval, func() { reply(leadership.Answer{}) })
 		return
 	}
@@ -45,18 +45,21 @@ func (n *Node) Receive(from string, m leadership.Message, reply func(leadership.
 }
 
 // isEarly reports whether a message is refused until this node has news of its sender.
-func (n *Node) isEarly(from string, kind leadership.Kind) bool {
-	switch kind {
+func (n *Node) isEarly(from string, m leadership.Message) bool {
+	switch m.Kind {
 	case leadership.KindRequest:
 		return n.hasResigned(from) // until this node hears that it is back, it would revoke its term again
 	case leadership.KindBarrier:
-		return n.isStranger(from)
+		return m.Subject == from && n.isStranger(from)
 	}
 	return false
 }
 
 // send sends a message, and gives the machine its outcome.
 func (n *Node) send(s leadership.Send) {
+	if s.Kind == leadership.KindBarrier && n.IsNewcomer() {
+		s.Subject = n.router.Self()
+	}
 	answered := func(a leadership.Answer) { n.Step(leadership.Answered{Round: s.Round, From: s.To, Answer: a}) }
 	if s.To == n.router.Self() {
 		n.Receive(s.To, s.Message, answered)

@@ -10,8 +10,9 @@ import (
 )
 
 // This file is about a node that has just joined. A member that has not heard of it runs its takeovers without it, so the
-// newcomer would miss their revocations. It therefore takes no part in commits until it has run a takeover of its own. A
-// member passes that barrier only once it knows the newcomer, and answers with all that it has revoked.
+// newcomer would miss their revocations. It therefore takes no part in commits until it has run a takeover of its own. That
+// barrier names the newcomer as its Subject. A member passes it only once it knows the newcomer, and answers with all that it
+// has revoked.
 
 // IsNewcomer reports whether this node must neither commit a transaction nor store another's record yet.
 func (n *Node) IsNewcomer() bool { return n.newcomer.Load() }
