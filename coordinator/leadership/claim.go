@@ -17,6 +17,10 @@ type Acquire struct {
 }
 
 func (e Acquire) apply(m *Machine) {
+	if m.isDraining(e.Slots) { // the grant would void this claim, which could void the rival's in turn
+		m.emit(Finish{ID: e.ID, Result: Retry})
+		return
+	}
 	r := m.newRound(e.ID, Message{Kind: KindRequest, Slots: e.Slots, Since: e.Since})
 	m.ask(r, without(m.rivals.of(e.Slots), m.self)...)
 }
