@@ -101,7 +101,7 @@ func (p *plan) absentFrom(slot uint16, unreadable []*member) (names []string) {
 	return names
 }
 
-const reasonLost = "it was lost during the backup"
+const reasonLost = "it could not be reached during the backup"
 
 // noteLoss gives up on a member. The caller has to check the quorums.
 func (p *plan) noteLoss(e *lostError) {
