@@ -34,7 +34,7 @@ type singleFault struct {
 
 	errors time.Duration // for so long, requests may fail (exception: requests in flight) (exception: partial failure)
 	away   bool          // the node does not serve its own clients
-	sloppy bool          // fallbacks may vote for owners that others reach (exception: sloppy quorum)
+	sloppy time.Duration // for so long, fallbacks may vote for owners that others reach (exception: sloppy quorum)
 }
 
 // throughout outlasts a single fault, and the reconnection after it.
@@ -48,7 +48,7 @@ var singleFaults = []singleFault{
 	{begin: "stop NODE", end: "start NODE", errors: resetNoticed, away: true},
 	{begin: "freeze NODE", end: "thaw NODE", errors: silenceNoticed, away: true},
 	{begin: "cut NODE|OTHERS", end: "heal", errors: silenceNoticed, away: true},
-	{begin: "cut NODE|PEER", end: "heal", errors: gray.Grace, sloppy: true},
+	{begin: "cut NODE|PEER", end: "heal", errors: gray.Grace, sloppy: gray.Grace},
 	{begin: "slow NODE EACH 150ms 160ms", end: "slow NODE EACH DELAY", errors: gray.Grace},
 	{begin: "disk NODE slow 1s", end: "disk NODE slow 0s", errors: gray.Grace},
 	{begin: "disk NODE full", end: "disk NODE room", errors: gray.Grace},
@@ -135,7 +135,7 @@ func (c *checker) checkSingleFaults(nodes int, steps []Step, ops []*Op) {
 			during := o.meets(s, throughout)
 			besideFault = besideFault || o.meets(s, single.MinFault)
 			mayFail = mayFail || o.meets(s, f.errors) || needsAll || during && f.away && o.Node == f.node
-			sloppy = sloppy || needsAll || during && f.sloppy && nodes > c.N
+			sloppy = sloppy || needsAll || o.meets(s, f.sloppy) && nodes > c.N
 		}
 		o.Strict, o.Exclusive = !sloppy, true
 		if mayFail {
