@@ -68,7 +68,7 @@
 // A peer that differs sends back a small cell whole. Of a large collection it sends the writes that
 // this node lacks, which the local replica merges before it is read again. An owner that was away
 // for long may lack more writes than its peers remember, or the whole key. Its commands are then
-// forwarded to one of them (route.BehindError) until anti-entropy has caught up. After a network
+// forwarded to one of them (route.RedirectError) until anti-entropy has caught up. After a network
 // partition both sides may lack many writes: only then do nodes compare single fields, those that a
 // command names.
 //

@@ -18,7 +18,7 @@ import (
 // what differs):
 //
 //   - If the peer is the one that is behind, the local cell is the answer.
-//   - If this node lacks a collection, the command is passed on to the peer (route.BehindError), and
+//   - If this node lacks a collection, the command is passed on to the peer (route.RedirectError), and
 //     anti-entropy pulls the collection, page by page.
 //   - If both lack many of the other's writes, they compare the fields that the command names.
 //   - What has no pages, such as a long string, is fetched once for all commands that wait for it.
@@ -79,7 +79,7 @@ func (d *readDriver) passSlotsOn() {
 	var behind map[uint16]error
 	for n := range d.items {
 		it := &d.items[n]
-		if _, ok := it.err.(*route.BehindError); ok && (it.inUnit || it.ordered) {
+		if _, ok := it.err.(*route.RedirectError); ok && (it.inUnit || it.ordered) {
 			if behind == nil {
 				behind = map[uint16]error{}
 			}

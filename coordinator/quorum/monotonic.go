@@ -39,7 +39,7 @@ func (d *readDriver) repairHeads(ctx context.Context, g *readGroup) {
 }
 
 // writesBeyond returns what a replica with a head lacks of a large collection; nil if it lacks nothing,
-// or so much that it passes its commands on (route.BehindError).
+// or so much that it passes its commands on (route.RedirectError).
 func (q *Quorums) writesBeyond(key wire.Key, head *version.Cell) *version.Cell {
 	writes, _, ok := q.replica.MissingWrites(key, head.Observed())
 	if own, err := q.replica.Head(key); !ok && err == nil && own.Size() < q.replica.Knobs.PagedBytes {

@@ -65,7 +65,7 @@ func classify(err error) (_ command.Blame, text string, detail error) {
 		return request, "ERR ", err
 	case errors.Is(err, storage.ErrDiskFull), errors.Is(err, storage.ErrBatchTooLarge):
 		return node, "ERR nothing was stored: ", err
-	case errors.As(err, new(*BehindError)):
+	case errors.As(err, new(*RedirectError)):
 		return cluster, "NOQUORUM ", err
 	case errors.Is(err, peer.ErrTooLarge):
 		return request, "ERR ", peer.ErrTooLarge

@@ -34,7 +34,7 @@ const MaxReroutes = 4
 // and cannot run it now, so that another node may. That includes a damaged local row: a write
 // here would treat the cell as absent.
 func NotStarted(err error) bool {
-	if behind := (*BehindError)(nil); errors.As(err, &behind) {
+	if redirect := (*RedirectError)(nil); errors.As(err, &redirect) {
 		return true
 	}
 	return errors.Is(err, ErrNotOwner) || errors.Is(err, ring.ErrLoading) || errors.Is(err, ErrBusy) ||
@@ -147,17 +147,17 @@ func (e *UncertainError) Error() string {
 	return text
 }
 
-// BehindError says that this node cannot run commands on a key, because it has missed too many writes to a large
-// collection, has no room for those that it has missed, or needs the slot's leader. Node is an owner that can run
+// RedirectError says that this node cannot run commands on a key: it has missed too many writes to a large
+// collection, has no room for those that it has missed, needs the slot's leader, or has a stalled lock. Node is an owner that can run
 // them. If it is empty, this node tries again.
-type BehindError struct {
+type RedirectError struct {
 	Node     string
 	DiskFull error // nil: it has room
 }
 
-func (e *BehindError) Unwrap() error { return e.DiskFull }
+func (e *RedirectError) Unwrap() error { return e.DiskFull }
 
-func (e *BehindError) Error() string {
+func (e *RedirectError) Error() string {
 	if e.DiskFull != nil {
 		return e.DiskFull.Error()
 	}

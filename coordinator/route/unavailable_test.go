@@ -19,7 +19,7 @@ import (
 func TestBlame(t *testing.T) {
 	for want, errs := range map[command.Blame][]error{
 		command.BlameCluster: {
-			&NoQuorumError{}, &UncertainError{}, &BehindError{}, ErrBusy, ring.ErrLoading, ErrNotOwner, context.Canceled,
+			&NoQuorumError{}, &UncertainError{}, &RedirectError{}, ErrBusy, ring.ErrLoading, ErrNotOwner, context.Canceled,
 			fmt.Errorf("waiting: %w", context.DeadlineExceeded), command.Fault("TRYAGAIN later"),
 		},
 		command.BlameNode:    {storage.ErrDiskFull, storage.ErrClosed, storage.ErrFailed, &storage.DamagedRowError{}, errors.New("BUSY")},

@@ -31,8 +31,8 @@ func RetryRefused(reroute, resetCopying func() bool, run func()) {
 // NextNode returns the node for a command that another has not started because of refusal. routed and routeErr are
 // what the router says now. If there is none, the error is the command's.
 func NextNode(refusal error, routed string, routeErr error) (node string, err error) {
-	if behind, ok := errors.AsType[*route.BehindError](refusal); ok {
-		return behind.Node, nil
+	if redirect, ok := errors.AsType[*route.RedirectError](refusal); ok {
+		return redirect.Node, nil
 	}
 	if routeErr != nil && !errors.Is(refusal, route.ErrNotOwner) { // any other refusal says more than the router's error
 		return "", refusal
