@@ -21,12 +21,23 @@
 //	prepare.go    [Leader.Prepare]: the first phase of two-phase commit, which replicates nothing
 //	twophase.go   [Quorums.Replicate]: its second phase, which is steps 3 and 4
 //
+// # The get
+//
+// read.go is the paper's get. A DGET takes these steps, with R = 2:
+//
+//  1. lookUpReads finds the key's owners.
+//  2. pollGroups reads this node's replica, and sends the cell's digest to another owner. That answers with its own
+//     cell only if the two differ.
+//  3. resolve decides whether the merge of the cells is the answer, or the read is redirected, or fails.
+//  4. Read repair sends the merge to the owners that lack a part of it, as a rule in the background.
+//
 // # Files
 //
 // The decisions are pure, with golden files in testdata, and drivers do the I/O:
 //
 //	tally.go, joint.go  counting votes, also while a slot changes owners
-//	poll.go             which nodes answer a read; read.go and ask.go ask them
+//	poll.go             which nodes answer a read; read_driver.go, read_local.go and ask.go ask them
+//	resolve.go          what becomes of each key of a read
 //	group.go, copies.go which nodes store a write; replicate.go sends it, and await.go waits for W
 //	batch.go            the writes of one call; deltas.go merges their results, and frame.go encodes them
 //	read_node.go        reading one node, without a quorum
