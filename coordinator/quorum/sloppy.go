@@ -106,7 +106,7 @@ func (q *Quorums) strictQuorum(v *route.View, p *ring.Preference) int {
 	for _, g := range p.QuorumGroups() {
 		healthy := 0
 		for _, owner := range g.Owners {
-			if q.router.StatusIn(v, owner).Health() == route.Healthy {
+			if q.router.StatusIn(v, owner).Health().IsWell() {
 				healthy++
 			}
 		}

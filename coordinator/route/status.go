@@ -14,6 +14,7 @@ type Status struct {
 	Disk    Disk
 	Service outlier.State
 	Doubted bool // gossip believes the peer to be dead, or it has passed no health check since an outage
+	Slow    bool // it answers in time, but far more slowly than the others
 }
 
 // Contact is what the failure detector says about a node.
@@ -57,6 +58,7 @@ func (rt *Router) StatusIn(v *View, node string) Status {
 		Disk:    rt.diskOf(at),
 		Service: rt.opts.Health.State(at),
 		Doubted: at != "" && (!v.isAlive(at) || rt.opts.Health.IsDoubted(at)),
+		Slow:    slices.Contains(rt.opts.Health.Slow(), at),
 	}
 }
 
@@ -67,6 +69,9 @@ func (rt *Router) relayedStatus(node string) Status {
 	}
 	return Status{}
 }
+
+// SlowNodes returns the members whose Status is Slow; "" is this node. The caller must not change the slice.
+func (rt *Router) SlowNodes() []string { return rt.opts.Health.Slow() }
 
 // AnyStatus reports whether the status of one of nodes passes a test.
 func (rt *Router) AnyStatus(nodes []string, test func(Status) bool) bool {
@@ -133,8 +138,12 @@ const (
 	Unreachable Health = iota
 	Degraded           // it can be reached, but cannot store, or is ejected
 	Doubted            // it can be reached, but gossip believes it to be dead, or it is just back from an outage
+	Slow               // it is well, but every command that it leads would wait for it
 	Healthy
 )
+
+// IsWell reports whether a node of this rank can be counted on, if perhaps not for speed.
+func (h Health) IsWell() bool { return h >= Slow }
 
 // Health returns the node's rank.
 func (s Status) Health() Health {
@@ -145,6 +154,8 @@ func (s Status) Health() Health {
 		return Degraded
 	case s.Doubted:
 		return Doubted
+	case s.Slow:
+		return Slow
 	}
 	return Healthy
 }

@@ -19,6 +19,7 @@ type detectors struct {
 	HealthChecks
 	words       []string
 	cannotStore []string
+	slow        []string
 	view        View
 }
 
@@ -27,6 +28,7 @@ func (d *detectors) Up(string) bool          { return d.say("up") }
 func (d *detectors) MayBePaused(string) bool { return d.say("paused") }
 func (d *detectors) IsDoubted(string) bool   { return d.say("just-back") }
 func (d *detectors) CannotStore() []string   { return d.cannotStore }
+func (d *detectors) Slow() []string          { return d.slow }
 func (d *detectors) View() View              { return d.view }
 
 func (d *detectors) Presence(string) peer.Presence {
@@ -55,6 +57,9 @@ func routerBeside(line string) *Router {
 	if d.say("cannot-store") {
 		d.cannotStore = []string{"n2"}
 	}
+	if d.say("slow") {
+		d.slow = []string{"n2"}
+	}
 	rt := New(Options{Self: "n1", Health: d}, nil, d, d)
 	if d.say("refused-a-write") {
 		rt.Degrade("n2", &peer.RemoteError{Code: peer.CodeRefused})
@@ -65,7 +70,7 @@ func routerBeside(line string) *Router {
 // TestStatus derives the table in testdata/status. It counts allocations, and so runs alone.
 func TestStatus(t *testing.T) {
 	contacts := [...]string{Up: "Up", Local: "Local", Running: "Running", Paused: "Paused", Silent: "Silent", Gone: "Gone"}
-	ranks := [...]string{Unreachable: "Unreachable", Degraded: "Degraded", Doubted: "Doubted", Healthy: "Healthy"}
+	ranks := [...]string{Unreachable: "Unreachable", Degraded: "Degraded", Doubted: "Doubted", Slow: "Slow", Healthy: "Healthy"}
 	yes := map[bool]string{true: "yes", false: "-"}
 	datadriven.RunTest(t, "testdata/status", func(t *testing.T, d *datadriven.TestData) string {
 		var out strings.Builder

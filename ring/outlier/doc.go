@@ -9,6 +9,9 @@
 // itself, so all agree on the verdict: it is ejected if most neighbours accuse it, if it cannot connect out, or if it
 // lacks its disk or its CPU. It returns after a probation without trouble, so a node that flaps stays out.
 //
+// The same checks show a node that answers in time, but far more slowly than the others. It stays in service, and is the last
+// choice as a leader.
+//
 // Nobody is ejected unless the rest of the site is well. So overload, which slows all nodes, is still waited for. So is a
 // node that its own work saturates.
 //

@@ -31,6 +31,8 @@ const (
 	flagUnreachable             // it has no connection to the receiver that works
 	flagCannotStore             // its disk is full, fails or hangs
 	flagBrokenLink              // it cannot reach one of its neighbours, or the other way round
+	flagFindsSlow               // the receiver answers it, but not quickly
+	flagSlow                    // it is the last choice as a leader: see [judge.judgeSlowness]
 )
 
 // padding makes a message larger than a packet. So a node that loses only large packets is found out by all members

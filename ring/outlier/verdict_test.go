@@ -19,6 +19,7 @@ type site struct {
 	idle   bool                    // there are no ordinary requests
 	most   int                     // health checks that any node has sent in a round
 	late   func(from, to int) bool // the health check is answered in a later round
+	slow   func(from, to int) bool // it is answered in time, but not quickly
 	cut    func(from, to int) bool // it cannot be sent
 	own    func(node int) selfCheck
 }
@@ -37,13 +38,13 @@ func newSite(nodes, copies int) *site {
 }
 
 func (s *site) restart(node int, start uint64) {
-	s.judges[node] = &judge{start: start, members: map[string]*member{}}
+	s.judges[node] = &judge{start: start, allKnowSlow: true, members: map[string]*member{}}
 	s.judges[node].setMembers(circleFrom(s.names[node], s.names))
 }
 
 func (s *site) heal() {
 	never := func(int, int) bool { return false }
-	s.late, s.cut, s.own = never, never, func(int) selfCheck { return selfCheck{} }
+	s.late, s.slow, s.cut, s.own = never, never, never, func(int) selfCheck { return selfCheck{} }
 }
 
 func (s *site) messageOf(from, to int) message {
@@ -62,7 +63,7 @@ func (s *site) sendChecks(from int) {
 		question, asker := s.messageOf(from, to), s.judges[to].members[s.names[from]]
 		s.judges[to].hear(asker, question)
 		j.hearAnswer(m, question.report, s.messageOf(to, from))
-		asker.asked, m.waiting, m.inTime, m.quick = true, false, !s.late(from, to), !s.late(from, to)
+		asker.asked, m.waiting, m.inTime, m.quick = true, false, !s.late(from, to), !s.late(from, to) && !s.slow(from, to)
 		sent += 1 + c.repeats
 	}
 	s.most = max(s.most, sent)
@@ -72,6 +73,8 @@ func (s *site) sendChecks(from int) {
 			m.noteEvidence(peer.Evidence{})
 		case s.late(from, slices.Index(s.names, name)):
 			m.noteEvidence(peer.Evidence{Slow: true, Silence: round})
+		case s.slow(from, slices.Index(s.names, name)):
+			m.noteEvidence(peer.Evidence{Slow: true})
 		default:
 			m.noteEvidence(peer.Evidence{Quick: true})
 		}
@@ -264,6 +267,71 @@ func FuzzMessage(f *testing.F) {
 		m, _ := decodeMessage(b)
 		if again, ok := decodeMessage(m.encode(false)); !ok || again != m {
 			t.Errorf("%+v is read as %+v", m, again)
+		}
+	})
+}
+
+// slowNodes returns the nodes that find themselves slow.
+func (s *site) slowNodes() string {
+	var slow []string
+	for i, j := range s.judges {
+		if j.isSlow {
+			slow = append(slow, s.names[i])
+		}
+	}
+	return strings.Join(slow, " ")
+}
+
+func saturateFirst(node int) selfCheck { return selfCheck{saturated: node == 0} }
+
+func TestSlowNodes(t *testing.T) {
+	for _, c := range []struct {
+		name, slow string
+		nodes      int
+		fault      func(*site)
+	}{
+		{"one of three", "n0", 3, func(s *site) { s.slow = ofFirst }},
+		{"one of nine, without traffic", "n0", 9, func(s *site) { s.slow, s.idle = ofFirst, true }},
+		{"two of five are far away", "n0 n1", 5, func(s *site) { s.slow = func(from, to int) bool { return from < 2 != (to < 2) } }},
+		{"one of two", "", 2, func(s *site) { s.slow = ofFirst }},
+		{"all links", "", 5, func(s *site) { s.slow = func(int, int) bool { return true } }},
+		{"one link", "", 3, func(s *site) { s.slow = func(from, to int) bool { return from+to == 1 } }},
+		{"saturated", "", 3, func(s *site) { s.slow, s.own = ofFirst, saturateFirst }},
+		{"beside the previous release", "", 3, func(s *site) { s.slow, s.judges[0].allKnowSlow = ofFirst, false }},
+	} {
+		s := newSite(c.nodes, 3)
+		c.fault(s)
+		if s.run(ejectAt - 1); s.slowNodes() != "" {
+			t.Errorf("%s: %s is slow after a hiccup", c.name, s.slowNodes())
+		}
+		if ejected := s.run(2 * window); s.slowNodes() != c.slow || ejected != "" {
+			t.Errorf("%s: %q is slow, and %q is ejected", c.name, s.slowNodes(), ejected)
+		}
+		s.heal()
+		if s.run(probation + window); s.slowNodes() != "" {
+			t.Errorf("%s: %s is still slow", c.name, s.slowNodes())
+		}
+	}
+}
+
+// Neither a few quick rounds nor its own load give a slow node its slots back.
+func TestSlowNodeDoesNotFlap(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		s := newSite(3, 3)
+		s.slow = ofFirst
+		s.run(window)
+		for range 10 {
+			if s.heal(); rapid.Bool().Draw(t, "saturated") {
+				s.own = saturateFirst
+			}
+			for quick := rapid.IntRange(0, probation-window).Draw(t, "quick rounds"); quick > -ejectAt; quick-- {
+				if quick == 0 {
+					s.slow = ofFirst
+				}
+				if s.run(1); s.slowNodes() != "n0" {
+					t.Fatalf("%q is slow", s.slowNodes())
+				}
+			}
 		}
 	})
 }

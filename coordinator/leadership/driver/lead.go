@@ -7,7 +7,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/leadership"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring"
 )
 
 const (
@@ -199,37 +198,4 @@ func (n *Node) hasFailure(slots ...uint16) bool {
 	r := n.router.Ring()
 	hasFailingOwner := func(slot uint16) bool { return n.router.AnyStatus(r.Lookup(slot).Owners, route.Status.IsFailing) }
 	return slices.ContainsFunc(slots, hasFailingOwner) || n.router.Status("").IsEjected() || n.router.AnyMayBePaused()
-}
-
-// usualClaim is one run of claimUsualSlots.
-type usualClaim struct {
-	closedAt int64
-	done     chan struct{}
-}
-
-// claimUsualSlots requests all slots of which this node is the first owner, in the background and once after each
-// resignation. Otherwise the first command on each slot would wait for all of its owners.
-func (n *Node) claimUsualSlots() (done <-chan struct{}) {
-	last, next := n.usualClaim.Load(), &usualClaim{n.gate.closedAt.Load(), make(chan struct{})}
-	if last != nil && last.closedAt == next.closedAt {
-		return last.done
-	}
-	if !n.usualClaim.CompareAndSwap(last, next) {
-		return n.usualClaim.Load().done
-	}
-	n.host.Spawn(func() {
-		defer close(next.done)
-		var slots []uint16
-		r := n.router.Ring()
-		for slot := range uint16(ring.Slots) {
-			if owners := r.Lookup(slot).Owners; len(owners) > 0 && owners[0] == n.router.Self() {
-				slots = append(slots, slot)
-			}
-		}
-		_, result := n.acquire(slots, QueueWait, func() bool { return false })
-		if result == leadership.OK {
-			n.Release(slots)
-		}
-	})
-	return next.done
 }

@@ -147,7 +147,7 @@ func (n *Node) suspect(node string) (verdict <-chan struct{}) {
 	return verdict
 }
 
-// Run introduces a newcomer, finds relays and recalls the slots of outsiders, until ctx ends.
+// Run introduces a newcomer, finds relays, claims the slots of slow nodes and recalls the slots of outsiders, until ctx ends.
 func (n *Node) Run(ctx context.Context) {
 	if n.IsNewcomer() {
 		var introduction sync.WaitGroup
@@ -158,10 +158,12 @@ func (n *Node) Run(ctx context.Context) {
 	defer watch.Stop()
 	defer recall.Stop()
 	outages := map[string]*outage{}
+	var slow []string
 	for {
 		select {
 		case <-watch.C:
 			n.watchPeers(outages)
+			slow = n.followSlowNodes(slow)
 		case <-recall.C:
 			n.Step(leadership.Recall{})
 		case <-ctx.Done():

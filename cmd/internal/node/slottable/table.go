@@ -86,7 +86,7 @@ func (s state) nodes(tls bool) (nodes []topology.SlotNode) {
 			Endpoint:     endpoint(NodeID(v.Ring.Config().Cluster, m.Actor), meta.ClusterAddr, meta.TLSClusterAddr, tls),
 			PlainReplica: endpoint("", meta.ReplicaAddr, meta.TLSReplicaAddr, tls),
 			Name:         m.Name, Zone: m.Zone, Actor: m.Actor, Start: meta.Start, Epoch: joins[m.Name],
-			Up: s.health[i] == route.Healthy || s.health[i] == route.Degraded,
+			Up: s.health[i].IsWell() || s.health[i] == route.Degraded,
 		}
 		_, n.PeerPort = hostPort(meta.PeerAddr)
 		for k := range topology.MaxReplicaPorts {

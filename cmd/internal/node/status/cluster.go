@@ -47,6 +47,9 @@ func (r *Reporter) Cluster(ctx context.Context, user *acl.User) (any, error) {
 	}
 	for _, m := range v.Ring.Members() {
 		s.Members = append(s.Members, r.describe(v, &m, shares[m.Name], found))
+		if r.Coordinator.Status(m.Name).Health() == route.Slow {
+			s.Slow = append(s.Slow, m.Name)
+		}
 	}
 	s.Unscannable = r.describeUnscannable(v.Ring, s.Members)
 	return s.Reply(), nil

@@ -8,6 +8,9 @@ import (
 // Notes describe what an operator should know, although all may be well.
 func (s Status) Notes() []string {
 	notes := append(s.tlsNotes(), s.siteNotes()...)
+	for _, name := range s.Slow {
+		notes = append(notes, name+" answers much more slowly than the others, so they lead its slots: unless it is meant to be far away, see its network and its CPU")
+	}
 	if s.Upgrade != "" {
 		notes = append(notes, s.Upgrade)
 	}

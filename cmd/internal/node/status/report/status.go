@@ -42,6 +42,7 @@ type Status struct {
 	Upgrade string `reply:"upgrade,omitzero"`
 
 	CutLinks []CutLink `reply:"cut-links,omitzero"` // in the own site, sorted
+	Slow     []string  `reply:"slow,omitzero"`      // the members of the own site that lead no slot for being slow
 
 	// Connection holds the flags by which a suggested command reaches the cluster, each after a
 	// space, as in " -a 10.0.0.1:6379". The caller sets it.
