@@ -16,7 +16,7 @@ import (
 // loadWithinBudget loads an operation's projection into a head, unless that takes too much memory.
 func (g *group) loadWithinBudget(u *Update, head version.Head) (*version.Cell, error) {
 	if !u.Projection.Defers {
-		u.Projection.MaxHeld = g.r.RequestMemory.MaxHeld()
+		u.Projection.MaxHeld = g.memory.MaxHeld()
 	}
 	cell, err := g.loadLarge(u.row, u.Key.Slot, head, func(l *collection.Loader) (*version.Cell, error) { return l.Load(u.Projection) })
 	if u.Projection.Defers && budget.IsRefusal(err) {
@@ -31,7 +31,7 @@ func (g *group) loadWithinBudget(u *Update, head version.Head) (*version.Cell, e
 // fitsWhole reports whether a request has the memory for all fields of a head.
 func (g *group) fitsWhole(head version.Head) bool {
 	v, _ := head.View(0)
-	return g.r.RequestMemory.Allows(budget.PerSelectedByte * (head.Size() + v.Len()*version.FieldOverhead))
+	return g.memory.Allows(budget.PerSelectedByte * (head.Size() + v.Len()*version.FieldOverhead))
 }
 
 // countResult counts what the operation that has just run leaves behind.
@@ -52,8 +52,8 @@ func (g *group) countWrite(p *pending, u *Update, next *version.Cell) error {
 	if next.IsHead() { // the edit keeps the fields that it has loaded
 		perField += budget.PerElement
 	}
-	if need := max(budget.PerStoredByte*size, perField*u.Delta.NumFields()); !u.InTxn && !u.Frees && !g.r.RequestMemory.Allows(need) {
-		return g.r.RequestMemory.Check(need)
+	if need := max(budget.PerStoredByte*size, perField*u.Delta.NumFields()); !u.InTxn && !u.Frees && !g.memory.Allows(need) {
+		return g.memory.Check(need)
 	}
 	if p.dirty && !next.IsCollection() { // only the last version of a string is stored
 		size = max(0, size-len(p.cell.Bytes()))
@@ -125,5 +125,5 @@ func dataBytes(k wire.Key, c *version.Cell) int {
 func (g *group) chargeStep(b *UpdateBatch) error {
 	total := b.Txn.loadedCost.Add(int64(g.cost.loaded)) + b.resultsCost.Add(int64(g.cost.results))
 	g.cost = cost{}
-	return g.r.RequestMemory.Check(int(total))
+	return g.memory.Check(int(total))
 }

@@ -29,6 +29,7 @@ func (l *lane) prepareStep(w *work) {
 	l.counts.updates.Add(uint64(w.ops))
 	g := t.group
 	g.begin()
+	g.memory = g.memory.Lower(w.update.Txn.memory)
 	var bulk bool
 	err := t.catchPanic(func() (err error) {
 		bulk, err = t.loadKeys(w)

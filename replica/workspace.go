@@ -119,6 +119,9 @@ func (w *Workspace) Close() {
 	w.r.workspaces.Put(w)
 }
 
+// LimitMemory replaces a higher [Options.RequestMemory] for this workspace.
+func (w *Workspace) LimitMemory(limit budget.Limit) { w.g.memory = w.g.memory.Lower(limit) }
+
 // SizeChange measures the writes so far.
 func (w *Workspace) SizeChange() storage.SizeChange { return w.g.sizes.SizeChange }
 
@@ -288,7 +291,7 @@ func (w *Workspace) runOps(ops []Update) error {
 		g.actor, g.minter, g.firstRead, g.now = k.Minter.Actor, &k.Minter, k.firstRead, k.now
 		g.runUpdate(&ops[i])
 		g.countResult(&ops[i])
-		if err := w.r.RequestMemory.Check(g.cost.loaded + g.cost.results + budget.PerHeldByte*w.written); err != nil {
+		if err := g.memory.Check(g.cost.loaded + g.cost.results + budget.PerHeldByte*w.written); err != nil {
 			return err
 		}
 	}

@@ -50,3 +50,11 @@ func (l Limit) Check(cost int) error {
 
 // MaxHeld returns how many bytes of a collection's elements a command may load; 0: any number.
 func (l Limit) MaxHeld() int { return int(l) / PerSelectedByte }
+
+// Lower returns the lower of two limits.
+func (l Limit) Lower(other Limit) Limit {
+	if l == 0 || other == 0 {
+		return max(l, other)
+	}
+	return min(l, other)
+}
