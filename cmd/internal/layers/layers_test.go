@@ -97,7 +97,7 @@ var lines = [][]string{
 	{"coordinator/backup/destination/s3test", "coordinator/backup/stall"},
 	{"coordinator/eviction"},
 	{"coordinator"},
-	{"coordinator/backup/export", "coordinator/coalesce", "coordinator/txn"},
+	{"coordinator/backup/export", "coordinator/coalesce", "coordinator/plan", "coordinator/txn"},
 	{"coordinator/backup/snapshot", "coordinator/command/catalog", "coordinator/forward", "coordinator/keyspace"},
 	{"coordinator/activeexpiry", "coordinator/blocking", "coordinator/command/keycmd", "coordinator/quorum"},
 	{"coordinator/command/datatype", "coordinator/leadership/driver"},
@@ -166,7 +166,7 @@ var outside = []string{"cmd/internal/blackbox", "cmd/internal/gray", "cmd/intern
 var pure = []string{
 	"coordinator/backup/policy", "cmd/internal/node/console/ringchart", "cmd/internal/node/status/report",
 	"coordinator/command/geo", "coordinator/command/hyperloglog", "storage/rdb", "coordinator/command/spec",
-	"coordinator/command/stream", "coordinator/leadership", "coordinator/txn/locktable", "coordinator/waitq",
+	"coordinator/command/stream", "coordinator/leadership", "coordinator/plan", "coordinator/txn/locktable", "coordinator/waitq",
 	"resp/acl", "resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "coordinator/command/proto", "resp/script/scriptstore",
 	"ring", "ring/clustertime", "ring/fencing", "ring/paxos", "storage/codec", "storage/listpos", "storage/rowkey", "storage/version",
 	"storage/version/hlc", "storage/version/sorted", "storage/version/vclock", "storage/version/zset",

@@ -1,0 +1,17 @@
+// Package plan decides which commands of a pipeline may run together (invariant: pipeline order). [Planner.Plan] is a
+// function of its arguments alone, and testdata/rules shows its answers.
+//
+// It divides the commands into waves, which run one after the other (waves.go):
+//
+//  1. Commands on one slot keep their order. They share a wave only if they travel in one message.
+//  2. A [command.Signal] follows the earlier writes to other slots, except for signals of its own kind. It is a release
+//     barrier: later commands may pass it, so any number of pairs of HSET and RPUSH take two waves.
+//  3. A read of several slots lies within one wave, and later writes to these slots follow it. So it can be repeated
+//     until it has seen one moment.
+//  4. A transaction is a wave by itself. Scripts that follow each other share theirs.
+//
+// Each wave costs a round trip or more. So a long chain of waves is joined into one transaction, as if the client had
+// put MULTI around it (join.go).
+//
+// The package must never do I/O, read a clock, or know which node a group stands for.
+package plan
