@@ -18,6 +18,7 @@
 //
 // [Coordinator] only wires these. Each may import those below it, and none above.
 //
+//	plan        which commands of a pipeline run together
 //	txn         slot locks, two-phase commit, recovery
 //	keyspace    scanning, counting and sweeping all keys; expiry notifications, with activeexpiry
 //	blocking    the wait queues of blocking commands, whose logic is in waitq
@@ -32,7 +33,8 @@
 //
 // # Files
 //
-//	pipeline.go    one client's batch of commands, run in waves (waves.go, wave_order.go)
+//	pipeline.go    one client's batch of commands, run in waves
+//	schedule.go    routing them, and asking package plan; full_disk.go plans again after a refusal
 //	units.go       keeping MSET, DEL and MGET on one slot atomic in such a batch
 //	snapshot.go    the same for reads such as SINTER
 //	moment.go      the same for reads across slots

@@ -16,6 +16,9 @@ type Stats struct {
 	TxnAttempts uint64 // attempts of two-phase commits, scripts included
 	TxnCommits  uint64 // of those, the committed ones
 
+	JoinedPipelines uint64 // that have committed as one transaction
+	LockedReads     uint64 // reads of several slots that have asked for locks
+
 	Takeovers    uint64 // how often this node has set out to lead in place of an absent one
 	RevokedTerms uint64 // how often it has had the members revoke another node's term
 	Unordered    uint64 // keys that were read or written without the leadership that they ask for
@@ -44,32 +47,34 @@ type Stats struct {
 func (c *Coordinator) Stats() Stats {
 	r, q, f := &c.Router.Counters, &c.Quorums.Counters, &c.Forwarder.Counters
 	s := Stats{
-		Reads:          q.Reads.Load(),
-		Writes:         q.Writes.Load(),
-		NoQuorum:       r.NoQuorum.Load() + q.NoQuorum.Load() + f.NoQuorum.Load(),
-		Uncertain:      q.Uncertain.Load() + f.Uncertain.Load(),
-		Hedges:         q.Hedges.Load() + f.Hedges.Load(),
-		TxnAttempts:    c.Attempts.Load(),
-		TxnCommits:     c.Commits.Load(),
-		Takeovers:      c.Leadership.Counters.Takeovers.Load(),
-		RevokedTerms:   c.Leadership.Counters.RevokedTerms.Load(),
-		Unordered:      q.Unordered.Load(),
-		Degraded:       c.DegradedPeers(),
-		TimesDegraded:  r.TimesDegraded.Load(),
-		Stragglers:     q.Stragglers.Load(),
-		Missed:         q.Missed.Load(),
-		HintsSent:      q.HintsSent.Load(),
-		HintsFailed:    q.HintsFailed.Load(),
-		LateCovered:    q.LateCovered.Load(),
-		StandIns:       q.StandIns.Load(),
-		RepairsQueued:  q.RepairsQueued.Load(),
-		RepairsDone:    q.RepairsDone.Load(),
-		RepairsFailed:  q.RepairsFailed.Load(),
-		RepairsDropped: q.RepairsDropped.Load(),
-		Forwarded:      f.Forwarded.Load(),
-		Rerouted:       f.Rerouted.Load(),
-		Served:         f.Served.Load(),
-		ServeRefused:   f.ServeRefused.Load(),
+		Reads:           q.Reads.Load(),
+		Writes:          q.Writes.Load(),
+		NoQuorum:        r.NoQuorum.Load() + q.NoQuorum.Load() + f.NoQuorum.Load(),
+		Uncertain:       q.Uncertain.Load() + f.Uncertain.Load(),
+		Hedges:          q.Hedges.Load() + f.Hedges.Load(),
+		TxnAttempts:     c.Attempts.Load(),
+		TxnCommits:      c.Commits.Load(),
+		JoinedPipelines: c.Merger().Counters.JoinedPipelines.Load(),
+		LockedReads:     c.Merger().Counters.LockedReads.Load(),
+		Takeovers:       c.Leadership.Counters.Takeovers.Load(),
+		RevokedTerms:    c.Leadership.Counters.RevokedTerms.Load(),
+		Unordered:       q.Unordered.Load(),
+		Degraded:        c.DegradedPeers(),
+		TimesDegraded:   r.TimesDegraded.Load(),
+		Stragglers:      q.Stragglers.Load(),
+		Missed:          q.Missed.Load(),
+		HintsSent:       q.HintsSent.Load(),
+		HintsFailed:     q.HintsFailed.Load(),
+		LateCovered:     q.LateCovered.Load(),
+		StandIns:        q.StandIns.Load(),
+		RepairsQueued:   q.RepairsQueued.Load(),
+		RepairsDone:     q.RepairsDone.Load(),
+		RepairsFailed:   q.RepairsFailed.Load(),
+		RepairsDropped:  q.RepairsDropped.Load(),
+		Forwarded:       f.Forwarded.Load(),
+		Rerouted:        f.Rerouted.Load(),
+		Served:          f.Served.Load(),
+		ServeRefused:    f.ServeRefused.Load(),
 	}
 	for i := range s.Diverged {
 		s.Diverged[i] = q.Diverged[i].Load()

@@ -93,7 +93,7 @@ func (w *Waiter) popOnly(ctx context.Context, p *Pipeline, key []int) (reply com
 func (w *Waiter) popAny(ctx context.Context, p *Pipeline, keys []int) (command.Reply, error) {
 	p.moment = &moment{began: time.Now()}
 	keys, err := w.existingKeys(ctx, p, keys)
-	allEmpty := len(keys) == 0 && !p.moment.mayBeTorn()
+	allEmpty := len(keys) == 0 && p.moment.end().isUnchanged()
 	if p.moment = nil; err != nil {
 		return command.Reply{}, err
 	}

@@ -89,7 +89,7 @@ func (b *batch) beginWait(r *dispatch.Command, args [][]byte) {
 	w := &blockedClient{command: r, args: args}
 	wait, err := b.Keys.Env.ParseBlocking(r.OnKeys, command.Request{DB: b.ss.DB, Args: args})
 	if err != nil {
-		b.steps = append(b.steps, step{row: r, args: args, err: err})
+		b.steps = append(b.steps, step{row: r, args: args, db: b.ss.DB, err: err})
 		b.flush()
 		return
 	}

@@ -59,7 +59,7 @@ func (b *batch) delegateJobs(jobs []*script.Job) bool {
 	}
 	replies := b.delegate(delegate.Request{}, commands...)
 	for i, reply := range replies {
-		b.steps = append(b.steps, step{row: jobs[i].Command, args: jobs[i].Args}.withValue(proto.Encoded(reply)))
+		b.steps = append(b.steps, b.newStep(jobs[i].Command, jobs[i].Args).withValue(proto.Encoded(reply)))
 	}
 	b.flush()
 	return replies != nil

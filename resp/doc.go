@@ -11,15 +11,16 @@
 //	redirect.go     MOVED and CROSSSLOT on the cluster view
 //	hooks.go        extra steps for subscribers, monitors, client-side caching and CLIENT PAUSE
 //	maxdata.go      admission control for max-data; key_usage.go records the uses of keys
-//	transaction.go  runs the commands of a MULTI or a script in a transaction; scripts.go gathers
+//	transaction.go  runs the commands of a MULTI or a script in a transaction; scripts.go runs
 //	                scripts that may share one
+//	chain.go        holds transactions back until the batch ends; join.go runs a long chain as one
 //	delegation.go   has another node run them while this one is ejected, through package delegate
 //	multikey.go     commands that treat several keys together, such as RENAME and SUNION
 //	merge.go        merges the replies for the keys of MGET, DEL and their like
 //	reply.go        encodes the replies, and streams large ones
 //	timing.go       records how long the commands took
 //
-// A command on one key, such as DPUT, leaves this package in batch.go: runBounded hands it to a
+// A command on one key, such as DPUT, leaves this package in batch.go: flush hands it to a
 // [coordinator.Pipeline], whose package describes the way from there to the replicas.
 //
 // Commands that change the state of the connection are here too; table.go lists them:

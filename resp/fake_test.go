@@ -131,6 +131,8 @@ func (c *fakeCluster) sleep(d time.Duration) {
 
 func (n *fakeNode) Coalescer() coordinator.BatchRunner { return n }
 
+func (n *fakeNode) OwnerSet(uint16) int { return 0 }
+
 func (n *fakeNode) IsOrdered(uint16, command.Class, route.Quorum) bool { return false }
 
 func (n *fakeNode) Route(slot uint16, class command.Class) (string, error) {

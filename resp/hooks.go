@@ -27,7 +27,7 @@ func (b *batch) modeChanged() {
 }
 
 func (b *batch) needsHooks() bool {
-	return b.ss.Tracking || b.ss.Subscribed || b.ss.holdsPushes || b.ss.Monitor || (b.s.Monitors.Active() || b.s.Pause.Active()) && !b.ss.inProcess
+	return b.ss.Tracking || b.ss.Subscribed || b.subscribing.holdsPushes || b.ss.Monitor || (b.s.Monitors.Active() || b.s.Pause.Active()) && !b.ss.inProcess
 }
 
 // beforeCommand is the hook before a command. It returns an error if the client may not use the
@@ -92,11 +92,6 @@ func (b *batch) afterCommand(r *dispatch.Command, args [][]byte) {
 			b.buf = append(b.buf, m.Bytes(b.ss.Protocol)...)
 		}
 		b.OwnMessages = nil
-	}
-	if b.ss.holdsPushes {
-		b.ss.holdsPushes = false
-		b.sendReplies()
-		b.ss.Out.ReleasePushes()
 	}
 }
 

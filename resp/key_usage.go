@@ -10,20 +10,16 @@ import (
 
 // This file records the uses of keys for eviction, and tells clients of them.
 
-// recordTouches tells access tracking of the keys that steps have used. The steps of a transaction
-// each have their own database.
-func (b *batch) recordTouches(steps []step, inTxn bool) {
+// recordTouches tells access tracking of the keys that steps have used.
+func (b *batch) recordTouches(steps []step) {
 	if !b.s.opts.Access.Enabled() {
 		return
 	}
 	var onStack [64]access.Touch
-	touches, db := onStack[:0], b.ss.DB
+	touches := onStack[:0]
 	for i := range steps {
 		if st := &steps[i]; st.row != nil && st.err == nil && !st.failed {
-			if inTxn {
-				db = st.db
-			}
-			touches = b.AppendTouches(touches, st.row, db, st.args)
+			touches = b.AppendTouches(touches, st.row, st.db, st.args)
 		}
 	}
 	b.s.opts.Access.Record(touches)

@@ -26,7 +26,7 @@ func slowWrites(n *fakeNode, d time.Duration) *atomic.Int64 {
 // Once the command that has ended a connection is answered, that client writes nothing more.
 func TestKilledClientWritesNoMore(t *testing.T) {
 	t.Parallel()
-	const repeats = 100
+	const repeats = 200 // more than the writes of a batch, which may commit together
 	for _, kill := range []string{"CLIENT KILL USER victim", "ACL DELUSER victim"} {
 		for name, commands := range map[string]string{
 			"single keys":  "INCR k",

@@ -26,7 +26,7 @@ func (b *batch) admitGrowth(r *dispatch.Command, args [][]byte) error {
 	}
 	if b.ss.multi != nil && r.Queued {
 		bytes = 0 // EXEC pays
-	} else if r.GrowthIsUnknown() && int64(len(b.jobs)+len(b.Keys.Calls)) >= b.s.Bound.Credit()/assumedGrowth {
+	} else if r.GrowthIsUnknown() && int64(len(b.chain.held)+len(b.Keys.Calls)) >= b.s.Bound.Credit()/assumedGrowth {
 		b.flush()
 	}
 	if b.s.Bound.Spend(bytes) {

@@ -23,6 +23,7 @@ import (
 type replyMerger struct {
 	partialReply
 	row         *dispatch.Command
+	db          uint8
 	remaining   [][]byte      // keys that have no calls yet
 	spool       *output.Spool // has the list if that may have to be read again; nil: it goes to the client
 	size        int           // of the list, in bytes
@@ -34,10 +35,10 @@ type replyMerger struct {
 // answerMerged appends the reply to a command that has a call for each key.
 func (b *batch) answerMerged(st *step) {
 	calls := b.Keys.Calls[st.calls : st.calls+st.n]
-	if st.row.OnKeys.Class == command.Reading && !b.ss.Closed && !b.Keys.ResumeRead(b.Context, calls, func() { b.answerPieces(st.row, st.args) }) {
+	if st.row.OnKeys.Class == command.Reading && !b.ss.Closed && !b.Keys.ResumeRead(b.Context, calls, func() { b.answerPieces(st.row, st.db, st.args) }) {
 		return
 	}
-	m := replyMerger{partialReply: b.beginPartial(), row: st.row}
+	m := replyMerger{partialReply: b.beginPartial(), row: st.row, db: st.db}
 	if st.row.OnKeys.Merge == command.MergeList {
 		b.buf = proto.AppendArray(b.buf, st.n)
 	}
@@ -104,7 +105,7 @@ func (m *replyMerger) checkSize(calls []command.Call) error {
 		}
 	}
 	for _, keys := range [][][]byte{deferred, m.remaining} {
-		n, err := b.valueSizes(keys, left)
+		n, err := b.valueSizes(m.db, keys, left)
 		if err != nil {
 			return err
 		}
@@ -119,7 +120,7 @@ func (m *replyMerger) checkSize(calls []command.Call) error {
 
 // valueSizes returns about how many bytes the values of keys have in a reply. It stops once the
 // sum exceeds most.
-func (b *batch) valueSizes(keys [][]byte, most int) (sum int, err error) {
+func (b *batch) valueSizes(db uint8, keys [][]byte, most int) (sum int, err error) {
 	const framing = len("$12345\r\n\r\n")
 	env := *b.Keys.Env
 	env.Missed = nil // the command itself reports the keys that it misses
@@ -128,7 +129,7 @@ func (b *batch) valueSizes(keys [][]byte, most int) (sum int, err error) {
 	for some := range slices.Chunk(keys, coordinator.MaxCalls) {
 		p.Reset()
 		for _, key := range some {
-			if _, err := p.Add(strlen, command.Request{DB: b.ss.DB, Args: [][]byte{name, key}}, b.Now); err != nil {
+			if _, err := p.Add(strlen, command.Request{DB: db, Args: [][]byte{name, key}}, b.Now); err != nil {
 				return 0, err
 			}
 		}
@@ -180,17 +181,17 @@ func (b *batch) runInPieces(r *dispatch.Command, args [][]byte) any {
 		}
 	}
 	b.mayStream = true
-	b.answerPieces(r, args)
+	b.answerPieces(r, b.ss.DB, args)
 	return dispatch.NoReply{}
 }
 
 // answerPieces runs the pieces of a command, and appends its reply. Nothing is sent before a read is known to have seen one moment.
-func (b *batch) answerPieces(r *dispatch.Command, args [][]byte) {
+func (b *batch) answerPieces(r *dispatch.Command, db uint8, args [][]byte) {
 	var m replyMerger
 	defer m.closeSpool()
 	try := func() error {
 		m.closeSpool()
-		if m = (replyMerger{partialReply: b.beginPartial(), row: r}); r.OnKeys.Merge == command.MergeList {
+		if m = (replyMerger{partialReply: b.beginPartial(), row: r, db: db}); r.OnKeys.Merge == command.MergeList {
 			m.spool = b.NewSpool(false)
 		}
 		m.addPieces(args)
@@ -217,9 +218,9 @@ func (m *replyMerger) addPieces(args [][]byte) {
 	for m.remaining = args[r.FirstKey:]; len(m.remaining) > 0 && (m.err == nil || r.OnKeys.Class != command.Reading); { // a write goes on after an error
 		n := min(coordinator.MaxCalls*r.KeyStep, len(m.remaining))
 		piece, m.remaining = append(append(piece[:0], args[:r.FirstKey]...), m.remaining[:n]...), m.remaining[n:]
-		_, err := b.Keys.Add(r.OnKeys, command.Request{DB: b.ss.DB, Args: piece}, b.Now)
+		_, err := b.Keys.Add(r.OnKeys, command.Request{DB: m.db, Args: piece}, b.Now)
 		m.err = cmp.Or(m.err, err)
-		b.runBounded()
+		b.runAdmitted(func() { b.Pipeline().RunBounded(b.Context) })
 		m.add(b.Keys.Calls)
 		b.Keys.Reset()
 	}

@@ -147,10 +147,20 @@ func execMulti(b *batch, _ [][]byte) any {
 	switch {
 	case t.broken:
 		return errExecAbort
-	case b.ss.View == topology.ClusterView && len(slotsOf(t.commands)) > 1:
+	case b.crossesSlots(t):
 		return command.ErrCrossSlot
 	}
 	b.AuthorizeQueued(t.commands)
+	return b.runQueued(t, keys)
+}
+
+// crossesSlots reports whether a transaction has several slots although its client's view allows only one.
+func (b *batch) crossesSlots(t *multiQueue) bool {
+	return b.ss.View == topology.ClusterView && len(slotsOf(t.commands)) > 1
+}
+
+// runQueued runs the commands of a MULTI, and returns the reply to its EXEC.
+func (b *batch) runQueued(t *multiQueue, keys []txn.Watched) any {
 	if b.mayDelegate() {
 		if replies := b.delegate(delegate.Request{IsMulti: true, Watched: keys}, t.commands...); replies != nil {
 			return proto.Encoded(replies[0])

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/eviction/access"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
+	"github.com/dynaring/dynaring/coordinator/plan"
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/resp/acl/aclcmd"
@@ -78,8 +79,8 @@ type Options struct {
 	// Standalone makes the plain view say that there is no cluster: see [dispatch.Caller.SeesCluster].
 	Standalone bool
 
-	// StrictOrder makes each command of a pipeline take effect after all earlier ones, whatever their slots.
-	StrictOrder bool
+	// PipelineOrder is what a pipeline promises about commands on different slots.
+	PipelineOrder plan.Order
 
 	// OnDisk: an acknowledged write is on the disk of this node. AllOnDisk: it is on the
 	// disk of every node that acknowledged it.

@@ -11,32 +11,33 @@ import (
 	"github.com/dynaring/dynaring/resp/session"
 )
 
-// gatherScript keeps a command that runs a script until a command of another kind comes or the batch
-// ends, so that consecutive scripts can share a transaction.
-func (b *batch) gatherScript(r *dispatch.Command, args [][]byte) {
-	j, err := b.s.scripts.Prepare(&b.Caller, r, args)
-	if err != nil {
-		b.runJobs()
-		b.steps = append(b.steps, step{row: r, args: args, err: err})
-		return
+// runScripts runs and answers scripts that follow each other in a pipeline. They share transactions if they can.
+func (b *batch) runScripts(steps []step) {
+	var jobs []*script.Job
+	for _, st := range steps {
+		j, err := b.s.scripts.Prepare(&b.Caller, st.row, st.args)
+		mayMerge := err == nil && b.s.scripts.MayMerge(j.Name())
+		if !mayMerge || len(jobs) == script.MaxBatch {
+			b.runJobs(jobs)
+			jobs = nil
+		}
+		switch {
+		case mayMerge:
+			jobs = append(jobs, j)
+		case err == nil:
+			b.runAlone(j)
+		default:
+			b.steps = append(b.steps, step{row: st.row, args: st.args, db: st.db, err: err})
+		}
 	}
-	if !b.s.scripts.MayMerge(j.Name()) {
-		b.runAlone(j)
-		return
-	}
-	if len(b.steps) > 0 || len(b.jobs) >= min(script.MaxBatch, b.ss.batchLimit()) {
-		b.flush()
-	}
-	b.jobs = append(b.jobs, j)
+	b.runJobs(jobs)
 }
 
-// runJobs runs and answers the scripts that gatherScript has kept. No steps are planned meanwhile.
-func (b *batch) runJobs() {
-	if len(b.jobs) == 0 {
+func (b *batch) runJobs(jobs []*script.Job) {
+	if len(jobs) == 0 {
 		return
 	}
-	jobs := b.jobs
-	if b.jobs = nil; b.closeIfKilled() {
+	if b.flush(); b.closeIfKilled() {
 		return
 	}
 	if len(jobs) > 1 && b.mayDelegate() && b.delegateJobs(jobs) {
@@ -49,7 +50,7 @@ func (b *batch) runJobs() {
 		return
 	}
 	for _, j := range jobs {
-		b.steps = append(b.steps, step{row: j.Command, args: j.Args, kind: stepStarted, value: func() any { return j.Finish(&b.Caller) }})
+		b.steps = append(b.steps, step{row: j.Command, args: j.Args, db: b.ss.DB, kind: stepStarted, value: func() any { return j.Finish(&b.Caller) }})
 	}
 	b.flush()
 }

@@ -27,7 +27,6 @@ type connState struct {
 	inProcess   bool // it has no connection: see InProcessClient
 	loginFailed bool // its last attempt to log in
 	holdSocket  bool // the session is closed, but the socket stays open: see dispatch.HangUpLast
-	holdsPushes bool // a SUBSCRIBE keeps its messages back until the command is answered
 	window      int  // how many commands may run together; 0: initialBatchLimit
 
 	multi    *multiQueue // since MULTI; nil: none

@@ -55,7 +55,7 @@ func sessionCommands() []dispatch.Command {
 				Syntax:  "index:int",
 				Summary: "Switch to another database", Cost: spec.Local,
 			},
-			Run: onBatch(selectDB),
+			Run: onBatch(selectDB), Immediate: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -71,7 +71,7 @@ func sessionCommands() []dispatch.Command {
 				Syntax:  "channel...",
 				Summary: "Receive the messages of channels", Cost: spec.Local,
 			},
-			Run: onBatch(subscribe(output.Channel)), WhileSubscribed: true,
+			Run: onBatch(subscribe(output.Channel)), WhileSubscribed: true, Subscribes: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -79,7 +79,7 @@ func sessionCommands() []dispatch.Command {
 				Syntax:  "[channel...]",
 				Summary: "Leave channels", Cost: spec.Local,
 			},
-			Run: onBatch(unsubscribe(output.Channel)), WhileSubscribed: true,
+			Run: onBatch(unsubscribe(output.Channel)), WhileSubscribed: true, Subscribes: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -87,7 +87,7 @@ func sessionCommands() []dispatch.Command {
 				Syntax:  "(pattern:pattern)...",
 				Summary: "Receive the messages of channels that fit globs", Cost: spec.Local,
 			},
-			Run: onBatch(subscribe(output.Pattern)), WhileSubscribed: true,
+			Run: onBatch(subscribe(output.Pattern)), WhileSubscribed: true, Subscribes: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -96,7 +96,7 @@ func sessionCommands() []dispatch.Command {
 				Syntax:  "[pattern:pattern...]",
 				Summary: "Leave globs", Cost: spec.Local,
 			},
-			Run: onBatch(unsubscribe(output.Pattern)), WhileSubscribed: true,
+			Run: onBatch(unsubscribe(output.Pattern)), WhileSubscribed: true, Subscribes: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -106,7 +106,7 @@ func sessionCommands() []dispatch.Command {
 				Summary: "Receive the messages of shard channels", Cost: spec.Local,
 				Differs: "any node serves any channel: no MOVED, no CROSSSLOT",
 			},
-			Run: onBatch(subscribe(output.ShardChannel)), WhileSubscribed: true,
+			Run: onBatch(subscribe(output.ShardChannel)), WhileSubscribed: true, Subscribes: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -117,7 +117,7 @@ func sessionCommands() []dispatch.Command {
 				Summary: "Leave shard channels", Cost: spec.Local,
 				Differs: "any node serves any channel: no MOVED, no CROSSSLOT",
 			},
-			Run: onBatch(unsubscribe(output.ShardChannel)), WhileSubscribed: true,
+			Run: onBatch(unsubscribe(output.ShardChannel)), WhileSubscribed: true, Subscribes: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -138,7 +138,7 @@ func transactionCommands() []dispatch.Command {
 				Flags:   "noscript loading stale fast allow_busy",
 				Summary: "Begin queueing a transaction", Cost: spec.Local,
 			},
-			Run: onBatch(multi), NeverQueued: true,
+			Run: onBatch(multi), NeverQueued: true, Immediate: true,
 		},
 		{
 			Spec: spec.Spec{

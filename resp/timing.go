@@ -31,7 +31,7 @@ func (b *batch) recordStats(took time.Duration) {
 	if len(b.Scripts) > 0 {
 		b.recordScriptCalls()
 	}
-	b.recordTouches(b.steps, b.ss.Queued.Load() > 0)
+	b.recordTouches(b.steps)
 	set, interval := b.s.Settings(), b.s.HotKeys.Interval(b.Now)
 	var run struct{ calls, failed int64 } // of neighbouring steps with the same row
 	share := took / time.Duration(len(b.steps))
@@ -104,10 +104,7 @@ func (b *batch) sampleKeys(st *step, interval hotkeys.Interval) {
 		if !interval.Draw() {
 			continue
 		}
-		use := hotkeys.Use{DB: b.ss.DB, Key: st.args[at], Write: !strings.HasPrefix(key.AccessFor(st.args), "RO")}
-		if b.ss.Queued.Load() > 0 { // a transaction may select other databases
-			use.DB = st.db
-		}
+		use := hotkeys.Use{DB: st.db, Key: st.args[at], Write: !strings.HasPrefix(key.AccessFor(st.args), "RO")}
 		b.s.HotKeys.Add(b.Now, interval, use)
 	}
 }

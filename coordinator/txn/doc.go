@@ -1,5 +1,6 @@
 // Package txn is the transaction engine. MULTI, multi-key commands, blocking pops, scripts and MIGRATE
-// all enter it through [Run]. A pipeline's MSETs and DELs of one slot enter together, through [CommitUnits].
+// all enter it through [Run]. A pipeline's MSETs and DELs of one slot enter together, through [CommitUnits],
+// and reads that need locks through [ReadUnderLocks].
 // docs/design/transactions.md describes the protocols, and each failure; docs/design/leadership.md says who
 // leads a slot. The files in coordinator/testdata/traces show the messages, one by one.
 //
@@ -10,7 +11,9 @@
 // A transaction ([Txn]) runs at the coordinator, which is the node that the client is connected to:
 //
 //	units.go      MSET and DEL of one slot, which survive the death of their leader
+//	locked_read.go  the locks that a node's readers of several slots share
 //	engine.go     Run: attempts and retries
+//	hidden.go     transactions that no client has asked for
 //	txn.go        what a transaction's body may do; WATCH
 //	merge.go      group commit: one two-phase commit for the transactions that wait at this node
 //	ship.go       a script whose slot is not here: its leader runs it

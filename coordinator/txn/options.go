@@ -94,6 +94,8 @@ type Options struct {
 	// Wait says how long it waits for its locks, and Busy how long other writers wait for them.
 	Wait WaitPolicy
 	Busy BusyPolicy
+	// Hidden is set if no client has asked for the transaction (hidden.go).
+	Hidden Hidden
 	// Held is the memory that the caller takes for the transaction, as package budget counts it.
 	Held int
 
@@ -124,7 +126,7 @@ type Options struct {
 }
 
 // isOptional reports whether the transaction joins work that can also run apart.
-func (o *Options) isOptional() bool { return o.Merged > 0 || o.Wait == Briefly }
+func (o *Options) isOptional() bool { return o.Merged > 0 || o.Hidden == JoinedPipeline }
 
 // patience returns how long a transaction waits for its locks. One of several merged ones may be the only one that
 // has to wait.
@@ -149,10 +151,8 @@ const (
 type WaitPolicy uint8
 
 const (
-	// Briefly suits a caller that can do without a transaction.
-	Briefly WaitPolicy = iota + 1
-	// tryLock fails with errLocked instead of waiting.
-	tryLock
+	// TryLock fails instead of waiting.
+	TryLock WaitPolicy = iota + 1
 )
 
 // Watched is a key, and its state when a client began to watch it: the reply to [command.Watch].

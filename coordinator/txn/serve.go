@@ -160,7 +160,7 @@ func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHol
 		a.notFree = slices.DeleteFunc(slices.Clone(m.Slots), isFree)
 		m.Slots = slices.DeleteFunc(slices.Clone(m.Slots), func(slot uint16) bool { return !isFree(slot) })
 	}
-	state := t.table.Acquire(m.ID, m.Slots, m.Kind == MsgContinue, time.Now().Add(LockLease), func() { woken <- struct{}{} })
+	state := t.table.Acquire(m.ID, m.Slots, m.Kind == MsgContinue, time.Now().Add(m.queueLease()), func() { woken <- struct{}{} })
 	if state == locktable.Waiting && m.Kind == MsgTryLock {
 		t.table.Release(m.ID)
 		t.mu.Unlock()
@@ -189,10 +189,15 @@ func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHol
 	switch {
 	case t.isReleased(m.ID), l != nil && (l.ending || l.resolving):
 		return nil, locktable.Lost
+	case t.table.Acquire(m.ID, nil, true, time.Now().Add(LockLease), nil) != locktable.Granted: // it has expired since the grant
+		return nil, locktable.Lost
 	case l != nil && l.preparing:
 		return nil, locktable.Waiting // a duplicate, or a poll by callWithCommands
 	case l == nil:
-		l = &lockHolder{Lock: quorum.Lock{Txn: p.replica.NewTxn()}, coordinator: node, released: make(chan struct{})}
+		l = &lockHolder{Lock: quorum.Lock{Txn: p.replica.NewTxn()}, coordinator: node, hidden: m.hidden, released: make(chan struct{})}
+		if m.hidden {
+			l.LimitMemory(hiddenMemory)
+		}
 		if t.holders == nil {
 			t.holders = map[wire.TxnID]*lockHolder{}
 		}
@@ -227,6 +232,9 @@ func (p *Participant) expireLeases() {
 		if stalled := contact == route.Paused; stalled != l.stalled {
 			l.stalled = stalled
 			t.jobs.Go(func() { l.MarkStalled(stalled) })
+		}
+		if l.hidden && l.isIdle() && contact != route.Local {
+			t.jobs.Go(func() { p.watchCoordinator(id, l) })
 		}
 		if contact == route.Gone && l.isIdle() {
 			l.resolving = true

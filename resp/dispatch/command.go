@@ -31,6 +31,8 @@ type Command struct {
 
 	WhileSubscribed bool // allowed in RESP2 while the client is subscribed
 	NeverQueued     bool // runs at once, even after MULTI
+	Immediate       bool // Run uses nothing but the session, so it need not wait for the commands before it
+	Subscribes      bool // it begins or ends subscriptions
 
 	// Derived by NewTable.
 	Info                       *spec.Info

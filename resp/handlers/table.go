@@ -36,7 +36,7 @@ func connectionCommands() []dispatch.Command {
 				Syntax:  "[message]",
 				Summary: "Check that the node answers", Cost: spec.Local,
 			},
-			Run: ping, WhileSubscribed: true,
+			Run: ping, WhileSubscribed: true, Immediate: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -44,7 +44,7 @@ func connectionCommands() []dispatch.Command {
 				Syntax:  "message",
 				Summary: "Send a message back", Cost: spec.Local,
 			},
-			Run: echo,
+			Run: echo, Immediate: true,
 		},
 		{
 			Spec: spec.Spec{

@@ -32,6 +32,9 @@ var errUnfit = errors.New("the script has to run by itself")
 // MayMerge reports whether a script or function may share a transaction with others.
 func (s *Runner) MayMerge(name string) bool { return !s.unmerged.has(name) }
 
+// MayJoin reports whether it may share one with other commands, where it is never shipped.
+func (s *Runner) MayJoin(name string) bool { return s.MayMerge(name) && !s.sendingCalls.has(name) }
+
 // Name returns the SHA1 of the job's script, or the name of its function.
 func (j *Job) Name() string { return j.name }
 

@@ -49,8 +49,8 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.Var(addresses{&c.Addr, &c.Also}, "addr", "`HOST:PORT,…` for Redis clients: any command for any key; the other\nnodes are told the first one; off: only --tls-addr")
 	fs.Var(oneOf{&c.AddrMode, []string{config.ModeBoth, config.ModeStandalone}}, "addr-mode",
 		"`both|standalone` whether cluster clients can start at --addr too,\nor it says, as a lone Redis does, that there is no cluster")
-	fs.Var(oneOf{&c.PipelineOrder, []string{config.OrderSlot, config.OrderStrict}}, "pipeline-order",
-		"`slot|strict` whether pipelined commands on different hash slots\nmay run side by side, or all keep their order")
+	fs.Var(oneOf{&c.PipelineOrder, []string{config.OrderSlot, config.OrderSlotOnly, config.OrderStrict}}, "pipeline-order",
+		"`slot|slot-only|strict` which pipelined commands wait for earlier\nwrites to other hash slots: with slot, pushes and removals; with\nslot-only, just PUBLISH, scripts and transactions; with strict, all")
 	fs.StringVar(&c.ClusterAddr, "cluster-addr", "", "`HOST:PORT` for cluster-aware clients: the node is one member\nof a Redis Cluster (default: --addr's port + 3000)")
 	fs.StringVar(&c.PeerAddr, "peer-addr", "", "`HOST:PORT` for the other nodes (default: --addr's port + 10000)")
 	fs.StringVar(&c.GossipAddr, "gossip-addr", "", "`HOST:PORT` for membership, TCP and UDP\n(default: --addr's port + 1000)")

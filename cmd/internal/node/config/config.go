@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/coordinator/backup"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
+	"github.com/dynaring/dynaring/coordinator/plan"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/acl/userfile"
@@ -130,7 +131,7 @@ type Config struct {
 	MaxSiblings   int           // versions that a client write may leave in a cell
 	Databases     int           // how many databases clients of the plain view can select
 
-	PipelineOrder string // OrderSlot or OrderStrict
+	PipelineOrder string // one of PipelineOrders
 
 	Redis70 bool // announce Redis 7.0, and leave the later fields out of replies
 
@@ -181,9 +182,13 @@ const (
 
 // Values of Config.PipelineOrder.
 const (
-	OrderSlot   = "slot"   // commands on different slots may run side by side
-	OrderStrict = "strict" // each command follows all earlier ones
+	OrderSlot     = "slot"
+	OrderSlotOnly = "slot-only"
+	OrderStrict   = "strict"
 )
+
+// PipelineOrders has the meaning of each of these.
+var PipelineOrders = map[string]plan.Order{OrderSlot: plan.DataFirst, OrderSlotOnly: plan.SlotOnly, OrderStrict: plan.Strict}
 
 // Default returns the settings of a node that is started without flags.
 func Default() Config {

@@ -88,5 +88,7 @@ func (m *Collector) values(s *status.Record) []value {
 		total("revoked_terms", work.RevokedTerms, "How often this node has had the members revoke another leader's term."),
 		total("unordered_commands", work.Unordered, "Reads and writes that ran without their slot leader's order, once for each key."),
 		now("relayed_links", float64(len(s.Links.Relays)), "Peers to which this node sends commands through another member."),
+		total("joined_pipelines", work.JoinedPipelines, "Pipelines of this node's clients that ran as one transaction, and so took locks."),
+		total("locked_reads", work.LockedReads, "Reads of several slots by this node's clients that took locks to see one moment."),
 	}
 }

@@ -1,0 +1,117 @@
+package coordinator
+
+import (
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/coordinator/plan"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/ring/outlier"
+)
+
+// This file routes a pipeline's calls, and has package plan divide them into waves.
+
+// Plan schedules the calls of a client, for [Pipeline.RunPlanned]. transactions lie between the calls: with any, the
+// result only says whether to join them all.
+func (p *Pipeline) Plan(transactions []plan.Transaction) plan.Plan {
+	for i := range p.Calls {
+		p.Calls[i].MayChunk, p.Calls[i].MayDefer = true, true
+	}
+	p.schedule(byClass, transactions)
+	if p.plan.Join != plan.Never && (p.TwoSites || p.Cluster.Ejection() != (outlier.Ejection{})) {
+		p.plan.Join = plan.Never
+	}
+	return p.plan
+}
+
+// schedule gives each call its spot.
+func (p *Pipeline) schedule(where placement, transactions []plan.Transaction) {
+	p.refusePops()
+	p.spots, p.wave.nodes = p.spots[:0], p.wave.nodes[:0]
+	for len(p.spots) < len(p.Calls) {
+		if rest := p.Calls[len(p.spots):]; rest[0].Err != nil {
+			p.spots = append(p.spots, spot{done: true})
+		} else {
+			p.routeUnit(rest[:unitLen(rest, where)], where)
+		}
+	}
+	if len(transactions) == 0 && p.needsNoOrder(where) {
+		p.plan = plan.Plan{Waves: 1, HasSnapshots: readsSeveralSlots(p.Calls)}
+		return
+	}
+	p.planWaves(where, transactions, 0)
+}
+
+// planWaves gives the calls that are not done their waves, from first on.
+func (p *Pipeline) planWaves(where placement, transactions []plan.Transaction, first int32) {
+	p.described = p.described[:0]
+	for i := range p.Calls {
+		c, at := &p.Calls[i], &p.spots[i]
+		d := plan.Call{Slot: c.Key.Slot, Writes: c.Class != command.Reading, Continues: c.Continues, Attached: at.attached, Failed: at.done, Group: at.group}
+		if !at.done { // else it may have no row
+			d.Signal, d.Leaderless = c.Signal, c.Since == spec.Own
+		}
+		p.described = append(p.described, d)
+	}
+	p.plan = p.planner.Plan(p.orderFor(where), p.described, transactions)
+	p.plan.Waves += first
+	for i := range p.spots {
+		if !p.spots[i].done {
+			p.spots[i].wave = first + p.described[i].Wave
+		}
+	}
+}
+
+// isClients reports whether a client of this node has sent the calls. Those that a command makes through Ask are never deferred.
+func (p *Pipeline) isClients(where placement) bool {
+	return where != here && len(p.Calls) > 0 && p.Calls[0].MayDefer
+}
+
+// needsNoOrder reports whether there is only one call, or there are only reads that are not several commands of a client.
+func (p *Pipeline) needsNoOrder(where placement) bool {
+	isClients := p.isClients(where)
+	for i := 0; i < len(p.Calls) && len(p.Calls) > 1; i++ {
+		if c := &p.Calls[i]; c.Err == nil && c.Class != command.Reading || isClients && i > 0 && !c.Continues {
+			return false
+		}
+	}
+	return true
+}
+
+func (p *Pipeline) orderFor(where placement) plan.Order {
+	switch {
+	case where == here: // the origin has put only calls into one frame that need no barrier
+		return plan.SlotOnly
+	case p.isClients(where):
+		return p.Order
+	}
+	return plan.DataFirst
+}
+
+// isRefusal reports whether a call has not run, and its origin may try it again.
+func isRefusal(err error) bool {
+	return err != nil && (err == txn.ErrCopying || isSentAgain(err) || route.NotStarted(err))
+}
+
+// holdBackSlots keeps calls from overtaking one on their slot that a wave has put off. After a forwarded call that was
+// refused, the calls of later waves are refused too. After a deferred call, later reads are done again.
+func (p *Pipeline) holdBackSlots(wave int32, where placement) {
+	var held map[uint16]error
+	for i := range p.Calls {
+		switch c, at := &p.Calls[i], &p.spots[i]; {
+		case c.Err != nil:
+			if at.wave == wave && (c.Err == quorum.ErrDeferred || where == here && isRefusal(c.Err)) {
+				if held == nil {
+					held = map[uint16]error{}
+				}
+				held[c.Key.Slot] = c.Err
+			}
+		case held == nil, held[c.Key.Slot] == nil:
+		case held[c.Key.Slot] == quorum.ErrDeferred && !c.MayDefer:
+		case !at.done, c.Class == command.Reading:
+			c.Release()
+			c.Err, at.done = held[c.Key.Slot], true
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package txn
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/budget"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
+)
+
+// This file is about transactions that no client has asked for. Nobody expects their costs, so they take little memory,
+// and their locks do not outlast a coordinator that falls silent.
+
+// Hidden says what such a transaction is for. The zero value is that of all others.
+type Hidden uint8
+
+const (
+	// JoinedPipeline keeps the order of commands, which can also run one by one. So the transaction fails at any limit
+	// that they might not meet by themselves, and waits only briefly for its locks. Options.Slots has all of its slots.
+	JoinedPipeline Hidden = iota + 1
+	// lockedRead is that of [ReadUnderLocks].
+	lockedRead
+)
+
+const (
+	// hiddenMemory replaces a higher --request-memory at each node. A transaction holds all its values at once, where a
+	// pipeline streams them.
+	hiddenMemory budget.Limit = 32 << 20
+	// contendedFor is how long a slot counts as contended after a joined pipeline has found it locked.
+	contendedFor = time.Second
+)
+
+// HiddenCounters count since the node's start.
+type HiddenCounters struct {
+	JoinedPipelines atomic.Uint64 // that have committed
+	LockedReads     atomic.Uint64
+}
+
+// runJoined runs a JoinedPipeline. With TryLock it does not even try beside recent contention: the pipelines that have given
+// up hold no locks, so it would get them, and stall those.
+func (t *Txn) runJoined(body func(*Txn) error) error {
+	m, slots := t.cluster.Merger(), t.opts.Slots
+	if t.opts.Wait == TryLock && m.contended.isRecent(slots) {
+		return errLocked
+	}
+	err := t.mergeOrRun(body)
+	if err == errLocked {
+		m.contended.note(slots)
+	}
+	if MayHaveCommitted(err) {
+		m.Counters.JoinedPipelines.Add(1)
+	}
+	return err
+}
+
+// contention has the time of each slot's last conflict, in Unix ms. The times wrap around.
+type contention [storage.Slots]atomic.Uint32
+
+func (c *contention) note(slots []uint16) {
+	now := uint32(time.Now().UnixMilli())
+	for _, slot := range slots {
+		c[slot].Store(now)
+	}
+}
+
+func (c *contention) isRecent(slots []uint16) bool {
+	now := uint32(time.Now().UnixMilli())
+	return slices.ContainsFunc(slots, func(slot uint16) bool { return now-c[slot].Load() < uint32(contendedFor.Milliseconds()) })
+}
+
+// findLimit returns an error of the calls that they might not have outside of a transaction. Any other error is just a reply.
+func findLimit(calls []*command.Call) error {
+	for _, c := range calls {
+		if err := c.Failed(); err != nil && c.More == 0 && (budget.IsRefusal(err) || route.IsNodeFault(err) || err == errHugeReply) {
+			return err
+		}
+	}
+	return nil
+}
+
+// queueLease returns how long a lock request keeps its place if its coordinator does not ask again.
+func (m *Message) queueLease() time.Duration {
+	if m.hidden && m.Mark <= 1 { // it holds no lock here yet
+		return lockWait + peer.SuspectAfter
+	}
+	return LockLease
+}
+
+// watchCoordinator ends a hidden transaction once a witness misses its coordinator too. That is safe at any time if all
+// members have terms: see rule 8 of package leadership.
+func (p *Participant) watchCoordinator(id wire.TxnID, l *lockHolder) {
+	if !p.router.Status(l.coordinator).IsSuspected() {
+		p.callAsync(l.coordinator, &Message{Kind: MsgRenew}, func(Response, error) {}) // only an unanswered call raises a suspicion
+		return
+	}
+	if slices.ContainsFunc(p.router.Ring().Names(), p.isOlder) || !p.Leadership.IsAbsent(l.coordinator) {
+		return
+	}
+	p.locks.mu.Lock()
+	isIdle := l.isIdle()
+	l.resolving = l.resolving || isIdle
+	p.locks.mu.Unlock()
+	if isIdle {
+		p.resolveInDoubt(id, l)
+	}
+}
