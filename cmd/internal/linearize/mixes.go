@@ -97,6 +97,7 @@ var twoKeyMixes = []Mix{
 	{Name: "halves", first: setBoth, steps: "EVAL SET a $v & SET b $v, MULTI SET a $v & SET b $v, MSET a $v b $v, GET x; GET y", last: getBoth},
 	{Name: "rename", first: setA, steps: "SETNX x $v, RENAME x y, GET x; GET y", last: getBoth},
 	{Name: "mget", first: setBoth, steps: "MSET a $v b $v, MULTI SET a $v & SET b $v, MSETNX a $v b $v, DEL a b, RENAME x y, MGET a b, EXISTS a b", last: getBoth},
+	{Name: "hot-mget", steps: "INCR a, INCR a, INCR a; INCR b, INCR b; INCR a, MGET a b, MGET b a | GET a", last: getBoth},
 	{Name: "large-mget", large: true, first: setBoth, steps: "SET x $v, MSET a $v b $v, RENAME x y, MGET a b, GET x | MGET x y | GET y, MGET x y | SET y $v", last: getBoth},
 	{Name: "algebra", first: "SADD a m0 m1; SADD b m2", steps: algebra + ", SDIFFSTORE x x y", last: membersBoth},
 	{Name: "large-algebra", first: "SADD a m0 m1 $pad; SADD b m2 $pad", steps: algebra, last: membersBoth},
@@ -107,6 +108,11 @@ var twoKeyMixes = []Mix{
 	{Name: "blocking-move", steps: "RPUSH a $v, BLMOVE a b LEFT RIGHT $s, LPOP b, LLEN x; LLEN y", last: listBoth},
 	{Name: "anything", steps: anything, last: inspectBoth},
 	{Name: "pipe-job", steps: "HSET a m0 $v | RPUSH b $v, LPOP b; HGET a m0", last: "HGET a m0"},
+	{Name: "pipe-chain", steps: "RPUSH a $v | LPOP b | RPUSH a $v | LPOP b | RPUSH a $v | RPUSH a $v, RPUSH b $v, LLEN x; LLEN y", last: listBoth},
+	{
+		Name: "pipe-joined", first: setBoth, last: getBoth,
+		steps: "MULTI SET x $v | APPEND y $v | EVAL GETSET y $v | GET x | MULTI SET y $v | GET y | MSET a $v b $v | APPEND x $v, MGET a b, GET x; GET y",
+	},
 	{Name: "pipe-two-keys", Strict: true, first: setBoth, steps: "SET a $v | SET b $v, APPEND x $v | GET y, GET b; GET a, GET b | GET a", last: getBoth},
 }
 

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -19,20 +18,10 @@ func besideCutLink(t *testing.T, test func(*siteRun)) {
 	})
 }
 
-// keyLedBy returns a key whose first owner is a node.
-func (s *siteRun) keyLedBy(node string) string {
-	for tag := 0; ; tag++ {
-		key := fmt.Sprintf("{%d}", tag)
-		if owners, _ := s.ownersAndFallbacks(key); owners[0] == node {
-			return key
-		}
-	}
-}
-
 // A large value reaches the third node once, and the far end in two hops. So does the reply that returns it there.
 func TestLargeValueBesideCutLink(t *testing.T) {
 	besideCutLink(t, func(s *siteRun) {
-		key, value := s.keyLedBy("eu1"), strings.Repeat("v", largeKeyBytes)
+		key, value := s.ledBy("eu1", 1)[0], strings.Repeat("v", largeKeyBytes)
 		wantHops := func(node, command, reply string, hops int) {
 			before := s.Net.Sent()
 			s.want(node, command, reply)
