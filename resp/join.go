@@ -105,7 +105,7 @@ func (b *batch) joinOptions(links []link, p plan.Plan) (o txn.Options, ok bool) 
 		}
 	}
 	if o.Merged > 0 {
-		o.Workspace, o.MergeBytes, o.Fetch, o.Wait = true, bytes, b.keysElsewhere(links), 0
+		o.Workspace, o.MergeBytes, o.Fetch = true, bytes, b.keysElsewhere(links)
 	}
 	return o, len(links) > 0 && bytes <= maxJoinedBytes
 }

@@ -20,20 +20,18 @@ const (
 const (
 	// minWaves take longer than a two-phase commit.
 	minWaves = 5
-	// minWithTransactions replaces minWaves if some waves are transactions. Those of several clients already share
-	// their commits.
-	minWithTransactions = 8
 	// minContended take longer than a two-phase commit for whose locks all nodes contend.
 	minContended = 16
+	// minContendedWithScripts is lower, because each script would contend for locks too.
+	minContendedWithScripts = 8
 )
 
 func chooseJoin(waves int32, calls []Call, transactions []Transaction) Join {
+	isScript := func(t Transaction) bool { return t.IsScript }
 	switch {
-	case waves < minWaves, waves < minWithTransactions && len(transactions) > 0:
+	case waves < minWaves, slices.ContainsFunc(calls, func(c Call) bool { return c.Leaderless || c.Failed }):
 		return Never
-	case slices.ContainsFunc(calls, func(c Call) bool { return c.Leaderless || c.Failed }):
-		return Never
-	case waves >= minContended, slices.ContainsFunc(transactions, func(t Transaction) bool { return t.IsScript }): // a script locks anyway
+	case waves >= minContended, waves >= minContendedWithScripts && slices.ContainsFunc(transactions, isScript):
 		return Always
 	}
 	return IfUncontended
