@@ -72,7 +72,10 @@ func TestService(t *testing.T) {
 	s.args, s.env = strings.Fields(command)[1:], []string{"NOTIFY_SOCKET=" + boss.conn.LocalAddr().String()}
 	s.start()
 	boss.want("READY=1")
-	s.do("SET", "k", "v")
+	eventually(t, "the node has founded its cluster", func() error { // READY waits for that only for --timeout
+		_, err := s.try("SET", "k", "v")
+		return err
+	})
 
 	reload := strings.ReplaceAll(unit(t, "ExecReload"), "$MAINPID", fmt.Sprint(s.process.PID()))
 	if out, err := exec.Command("/bin/sh", "-c", reload).CombinedOutput(); err != nil {
