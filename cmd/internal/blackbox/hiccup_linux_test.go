@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -139,6 +140,11 @@ func TestHiccups(t *testing.T) {
 					t.Errorf("%v: %v", length, err)
 				}
 				errors, beyond = errors+len(r.Errors), append(beyond, r.Slowest-longest)
+			}
+			for _, s := range c.nodes {
+				if slices.Equal(h.lengths, strained) && strings.Contains(s.log(), gray.SlowLine) {
+					t.Errorf("%s has given up its slots for being slow", s.name)
+				}
 			}
 			table += fmt.Sprintf("| %s | %v | %d | %.2f s |\n", h.name, h.lengths, errors, slices.Max(beyond).Seconds())
 		})

@@ -17,6 +17,9 @@ const Grace = 3 * time.Second
 // RevocationLine is in the log of a node that has revoked the term of another. Without a fault, that is a false alarm.
 const RevocationLine = "revoking the term"
 
+// SlowLine is in the log of a node that leads no slot because it is slow. Under overload or a quota, that is a false alarm too.
+const SlowLine = "this node answers much more slowly"
+
 // sickPause keeps the clients of the sick node from taking the processors that all nodes of a test share.
 const sickPause = 20 * time.Millisecond
 

@@ -12,6 +12,7 @@ import (
 	"testing/cryptotest"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/gray"
 	"github.com/dynaring/dynaring/cmd/internal/linearize"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
@@ -29,6 +30,7 @@ var healthyConditions = []struct {
 	{"join", 4, (*orderRun).join},
 	{"leave", 5, (*orderRun).leave},
 	{"restart", 3, (*orderRun).restart},
+	{"slow", 6, (*orderRun).slowNode},
 }
 
 // While no node fails, commands on keys take effect in one order, through any nodes (invariant: linearizability).
@@ -79,6 +81,7 @@ type orderRun struct {
 	strict  bool          // --pipeline-order
 	skew    time.Duration // between any two clocks, at most
 	jitter  time.Duration // the longest delay between two nodes
+	slow    string        // the node whose round trips take slowTrip; "": none
 
 	mu        sync.Mutex
 	begun     int                             // histories
@@ -132,6 +135,10 @@ func (r *orderRun) shuffleDelays(rng *rand.Rand) {
 	names := r.Names()
 	for i, a := range names {
 		for _, b := range names[:i] {
+			if a == r.slow || b == r.slow {
+				r.Net.SetDelay(a, b, slowTrip/2, slowTrip/2)
+				continue
+			}
 			r.Net.SetDelay(a, b, minDelay, []time.Duration{maxDelay, r.jitter, r.jitter}[rng.IntN(3)])
 		}
 	}
@@ -259,6 +266,26 @@ func (r *orderRun) restart() {
 		r.recordDuring(orderRaces, r.Names(), func() {}) // also through the node that is just back
 		succeed(r.t, r.AwaitSettled())
 	}
+}
+
+// slowNode races while a node loses its slots for being slow, and while it gets them back.
+func (r *orderRun) slowNode() {
+	awaitLine := func(line string) {
+		r.recordDuring(orderRaces/2, r.Names(), func() {
+			for began := time.Now(); !strings.Contains(r.Log.Tail(maxLogLines), line); time.Sleep(readyPoll) {
+				if time.Since(began) > time.Minute {
+					r.t.Errorf("no log has %q", line)
+					return
+				}
+			}
+			time.Sleep(time.Second / 2)
+		})
+	}
+	r.slow, _ = r.pickNode()
+	awaitLine(gray.SlowLine)
+	r.slow = ""
+	awaitLine("this node answers quickly again")
+	r.completeRounds(1)
 }
 
 func (r *orderRun) pickNode() (name string, others []string) {

@@ -23,7 +23,7 @@ var overloads = []struct {
 	{"everything", 200 * time.Millisecond, 60 * time.Millisecond, 4},
 }
 
-// Overload is no fault: it revokes no term, and fails no request.
+// Overload is no fault: it revokes no term, makes no node slow, and fails no request.
 func TestOverloadRevokesNoTerm(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
 		for _, o := range overloads {
@@ -45,8 +45,8 @@ func TestOverloadRevokesNoTerm(t *testing.T) {
 					l.checkSafety(v, interval{})
 					l.checkServed(v, l.nodes, interval{0, never})
 					for line := range strings.Lines(l.Log.Tail(maxLogLines)) {
-						if strings.Contains(line, gray.RevocationLine) {
-							v.add("revoked", "%s", line)
+						if strings.Contains(line, gray.RevocationLine) || strings.Contains(line, gray.SlowLine) {
+							v.add("false alarm", "%s", line)
 						}
 					}
 					l.report(v)
