@@ -99,20 +99,23 @@ func TestSlotTablesByKindOfPort(t *testing.T) {
 // checkRange fails the test unless leader is the node that the table must show for the slots of
 // the preference.
 func checkRange(t *rapid.T, table *topology.SlotTable, leader int, p *ring.Preference, states []route.Health) {
-	var fit, reachable []int
+	var fit, slow, doubted []int
 	for _, o := range p.Owners {
 		switch i := placeOf(table, o); {
 		case states[i] == route.Healthy:
 			fit = append(fit, i)
+		case states[i] == route.Slow:
+			slow = append(slow, i)
 		case states[i] == route.Doubted:
-			reachable = append(reachable, i)
+			doubted = append(doubted, i)
 		}
 	}
+	ranked := slices.Concat(fit, slow, doubted)
 	switch n := table.Nodes[leader]; {
 	case n.Host == "" || n.Port == 0 || !n.Up:
 		t.Fatalf("%+v leads", n)
-	case len(fit)+len(reachable) > 0 && leader != append(fit, reachable...)[0]:
-		t.Fatalf("%d leads; the owners %v are healthy, and %v doubtful", leader, fit, reachable)
+	case len(ranked) > 0 && leader != ranked[0]:
+		t.Fatalf("%d leads; the owners %v are healthy, %v slow, and %v doubted", leader, fit, slow, doubted)
 	}
 }
 
