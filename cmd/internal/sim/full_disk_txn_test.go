@@ -2,7 +2,9 @@ package sim
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -23,6 +25,35 @@ func TestTransactionsPassOneFullDisk(t *testing.T) {
 			}
 			free()
 			succeed(t, s.AwaitSettled())
+		})
+	}
+}
+
+// A disk that fills during commits leaves its node with locks that it cannot release, and commit records that it cannot
+// delete. Transactions wait for neither. Only some runs fill the disk at such a moment.
+func TestDiskFillsDuringCommits(t *testing.T) {
+	const runs, clients, keys = 4, 9, 50
+	for range runs {
+		inSite(t, 3, nil, func(s *siteRun) {
+			var load sync.WaitGroup
+			until := time.Now().Add(time.Second)
+			incr := func() []string { return []string{"INCR", fmt.Sprint("m", rand.N(keys))} }
+			for n := range clients {
+				client := s.newClient(s.Names()[n%3])
+				defer client.Close()
+				load.Go(func() {
+					for began := time.Now(); began.Before(until); began = time.Now() {
+						_, err := grayConn(client)([]string{"MULTI"}, incr(), incr(), []string{"EXEC"})
+						if took := time.Since(began); took > 5*time.Second {
+							t.Errorf("a transaction has taken %v: %v", took, err)
+						}
+					}
+				})
+			}
+			time.Sleep(300 * time.Millisecond)
+			succeed(t, s.Fault("disk eu3 full"))
+			load.Wait()
+			succeed(t, s.Fault("disk eu3 room"))
 		})
 	}
 }
