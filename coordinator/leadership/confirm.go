@@ -4,7 +4,7 @@ package leadership
 // that clients use meanwhile. So most updates that a hiccup has caught can still succeed.
 
 // Confirm asks the rivals whether they may have missed an update of some term. Its copies are at their quorums by now, so
-// no later update can. It leads to a [Finish].
+// any update that begins later sees it. It leads to a [Finish].
 type Confirm struct {
 	ID     ID
 	Slots  Slots

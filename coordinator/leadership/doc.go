@@ -30,15 +30,15 @@
 //
 //  1. A node that cannot reach a peer asks some other members, the witnesses. If one of them reaches the peer, only a link has
 //     failed, and that witness relays the node's messages. If at least one answers, and none reaches the peer, the peer is
-//     absent, and the node skips it.
-//  2. In the quorums of an update, a fallback counts only in place of owners that are absent, or that refuse.
+//     absent, and the node skips it. A peer that has resigned is absent without a witness.
+//  2. In the quorums of an update, a fallback counts only if every owner that has not answered is absent, or has refused.
 //  3. Work belongs to the term in which it began. A node ends its term, and so gives up its slots, when it hears that the
 //     term is revoked.
 //  4. Before a node leads in place of an absent rival, it runs a takeover: all other members revoke the rival's terms,
 //     finish their commits, and recover their commit records.
 //  5. A member stores a copy first, and then answers with what it has revoked. An update succeeds if a quorum has stored it
-//     before the revocation of its term, or if no rival has updated its slot. Otherwise it is uncertain. The reads of an
-//     update name the revocation too, in case they reach the node that was skipped.
+//     before the revocation of its term, or if all rivals say that they have begun no update of its slot since. Otherwise it
+//     is uncertain. The read requests of an update carry the revocation too, in case they reach the node that was skipped.
 //  6. A member refuses a commit record of a revoked term, and a coordinator is never the first to store its own record. A
 //     transaction whose record all have refused runs again. A commit without a record follows rule 5.
 //  7. A coordinator commits only if it has revoked none of the terms in which the leaders have granted its locks.
@@ -50,18 +50,22 @@
 //
 // # Why a woken leader cannot give out a job
 //
-// A pops a job, and is paused before it has sent the copies. B and its witness C both miss A, so both revoke A's term.
-// Only then does B read the queue, and give the job out. A wakes, and needs another owner for its quorum. That owner's
-// answer says that the term is revoked, and B says that it has updated the slot. So A's client gets UNCERTAIN, and no job.
-// Had the copy arrived before the revocation, A's client would get the job, and B's quorum read would see that it is gone.
+// A pops a job, and is paused before it has sent the copies. B misses A, and so does its witness C. In B's takeover, both
+// revoke A's term. Only then does B read the queue, and give the job out.
 //
-// Timeouts only decide when a node turns to the witnesses. A wrong suspicion costs time, and no safety.
+// A wakes, and needs another owner for its quorum. That owner's answer says that the term is revoked, and B says that it has
+// updated the slot. So A's client gets UNCERTAIN, and no job. A pop that A begins before that answer belongs to the same
+// term, and ends in the same way. Had the copy arrived before the revocation, A's client would get the job, and B's quorum
+// read would see that it is gone.
+//
+// Timeouts only decide when a node turns to the witnesses. Suspecting one node wrongly costs time, and no safety.
 //
 // # What stays possible
 //
 // Two connected nodes suffice to declare all others absent, so both sides of a partition lead. Nothing here is stored on
 // disk. A member that restarts forgets what it has revoked and which slots it has updated, so a restart beside a fault is a
-// second fault. And an uncertain update has no undo.
+// second fault. A node that reaches no member at all runs updates without a term, which only W = 1 acknowledges. And an
+// uncertain update has no undo.
 //
 // The package must never do I/O, block, or read a clock.
 package leadership

@@ -59,7 +59,7 @@ func (m *Machine) endInquiry(r *round) {
 	case r.via != "":
 		m.setAbsent(r.Subject, false)
 		m.endRoundsThatMiss(r.Subject, Retry)
-	case r.missed, slices.Equal(m.rivals.members(), []string{m.self}): // the last member has no witness that the others have left
+	case r.missed, slices.Equal(m.rivals.members(), []string{m.self}): // a sole member has nobody to ask
 		m.skip(r.Subject)
 	default:
 		m.endRoundsThatMiss(r.Subject, NoWitness)
