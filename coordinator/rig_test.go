@@ -132,6 +132,7 @@ func bubbleOne(t *testing.T, n int, test func(r *rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		withRig(t, n, Options{}, &rig{durability: storage.One}, func(r *rig) {
 			r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindProbe} })
+			synctest.Wait() // for each store's first background sync, which would otherwise race with the test's writes
 			test(r)
 		})
 	})
