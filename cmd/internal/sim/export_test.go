@@ -168,6 +168,24 @@ func (r *exportRun) diverge() {
 	for _, node := range []string{"n2", "n4"} {
 		r.send(node, append([][]string{{"DQUORUM", "R", "1", "W", "1"}}, r.randomWrites(false)...))
 	}
+	r.healUnsettled()
+}
+
+// writeOnlyAt stores keys in slots all over the ring at an isolated node, and ends the isolation. They take
+// many seconds to spread, and are more than an export reads ahead.
+func (r *exportRun) writeOnlyAt(node string) {
+	r.Net.Partition([]string{node}, slices.DeleteFunc(r.Names(), func(name string) bool { return name == node }))
+	time.Sleep(30 * time.Second)
+	commands := [][]string{{"DQUORUM", "R", "1", "W", "1"}}
+	for i := range 100 {
+		commands = append(commands, []string{"SET", fmt.Sprint("alone", i), strings.Repeat("a", 64<<10)})
+	}
+	r.send(node, commands)
+	r.healUnsettled()
+}
+
+// healUnsettled ends a partition, and returns while the replicas still differ.
+func (r *exportRun) healUnsettled() {
 	time.Sleep(time.Second)
 	r.Net.Heal()
 	r.must(r.AwaitReady())
@@ -354,7 +372,7 @@ func TestExportOutlivesAMember(t *testing.T) {
 func TestExportAdmitsWhatALostMemberTookAlong(t *testing.T) {
 	t.Parallel()
 	inFilledCluster(t, 2, func(r *exportRun) {
-		r.diverge()
+		r.writeOnlyAt("n4")
 		_, promise := r.fetchFile(func() { r.must(r.Crash("n4", false, 0)) })
 		if promise.Moment || !slices.Equal(promise.Missing, []string{"n4"}) {
 			r.t.Errorf("the file promises %+v", promise)
