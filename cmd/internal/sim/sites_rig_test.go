@@ -89,6 +89,10 @@ func (s *siteRun) addSite(site string, nodes int) {
 	for _, node := range s.nodesOf(site) {
 		s.await(node, "EXISTS nothing", "(integer) 0")
 	}
+	// Until the news arrives, eu1 would plan changes for a site that is still loading.
+	s.awaitStatus("eu1", "that site "+site+" is active", func(status report.Status) bool {
+		return slices.ContainsFunc(status.Sites, func(of report.Site) bool { return of.Name == site && of.State == "active" })
+	})
 }
 
 // setHome gives database 0 a home, and waits until all its nodes write.
