@@ -1,12 +1,14 @@
 package coordinator
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
@@ -75,4 +77,32 @@ func TestMergedTransactionsWatch(t *testing.T) {
 			t.Errorf("%d transactions have written", hot)
 		}
 	})
+}
+
+// Only the time for which a script has held its locks makes other writers get BUSY, and not its wait for them.
+func TestWaitForLocksIsNotBusy(t *testing.T) {
+	t.Parallel()
+	const busy = command.Fault("BUSY")
+	for holds, want := range map[time.Duration]error{700 * time.Millisecond: nil, 2 * time.Second: busy} {
+		bubble(t, 3, Options{}, func(r *rig) {
+			r.transactions()
+			increment := func(o txn.Options, holds time.Duration) error {
+				_, err := r.scriptWith(r.follower("hot"), o, func(call caller) error {
+					call("INCR hot")
+					time.Sleep(holds)
+					return nil
+				})
+				return err
+			}
+			var others sync.WaitGroup
+			defer others.Wait()
+			others.Go(func() { _ = increment(txn.Options{}, 3*time.Second) })
+			time.Sleep(100 * time.Millisecond)
+			others.Go(func() { _ = increment(txn.Options{Busy: txn.BusyPolicy{After: time.Second, Reply: busy}}, holds) })
+			time.Sleep(100 * time.Millisecond)
+			if err := increment(txn.Options{}, 0); !errors.Is(err, want) {
+				t.Errorf("behind a script that holds its locks for %v: %v, want %v", holds, err, want)
+			}
+		})
+	}
 }

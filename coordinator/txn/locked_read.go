@@ -12,6 +12,7 @@ import (
 
 // This file keeps writes out of some slots while plain reads run. The readers that wait at a node share one transaction,
 // which takes the locks of all and runs no command. So they do not exclude each other, and a hot slot is locked once for all.
+// If these locks take long, only the readers that share a slot go on waiting together.
 
 // maxSharedReads bounds the Size of the reads that share their locks. One of over an eighth of that would hold up the others.
 const maxSharedReads = 1 << 14
@@ -37,28 +38,43 @@ func ReadSize(bytes int) int { return 1 + bytes/mergeUnitBytes }
 
 // ReadUnderLocks calls r.Run until no write can have run in its slots meanwhile. It never returns while r.Run is running.
 func ReadUnderLocks(ctx context.Context, cluster Cluster, r *LockedRead) error {
-	m := cluster.Merger()
+	m, began := cluster.Merger(), time.Now()
 	m.Counters.LockedReads.Add(1)
-	r.Slots, r.isDone = distinct(r.Slots), false
+	r.Slots, r.locked, r.isDone = distinct(r.Slots), 0, false
 	if r.Size <= maxSharedReads/8 {
-		m.readers.Do(ctx.Done(), r, r.Size, func(all []*LockedRead) {
-			err := lockAndRead(ctx, cluster, all, len(all), MergePatience)
-			for _, r := range all {
-				r.isDone = err == nil
-			}
-		})
+		m.readTogether(ctx, cluster, r, readKey{canceled: ctx.Done()})
+		if !r.isDone && r.locked == 0 { // it has not got its locks
+			slot, _ := m.mostWanted(r.Slots)
+			m.readTogether(ctx, cluster, r, readKey{canceled: ctx.Done(), sharesSlot: true, slot: slot})
+		}
 	}
 	if r.isDone {
 		return nil
 	}
-	return lockAndRead(ctx, cluster, []*LockedRead{r}, 0, r.Limit) // another may have been the cause
+	return lockAndRead(ctx, cluster, []*LockedRead{r}, Options{waited: time.Since(began)}, r.Limit) // another may have been the cause
 }
 
-// lockAndRead runs reads concurrently under the locks of all. merged is as in [Options].
-func lockAndRead(ctx context.Context, cluster Cluster, reads []*LockedRead, merged int, limit time.Duration) error {
+// readKey is what reads must have in common to share their locks.
+type readKey struct {
+	canceled   <-chan struct{} // of their contexts
+	sharesSlot bool
+	slot       uint16
+}
+
+func (m *Merger) readTogether(ctx context.Context, cluster Cluster, r *LockedRead, key readKey) {
+	m.readers.Do(key, r, r.Size, func(all []*LockedRead) {
+		err := lockAndRead(ctx, cluster, all, Options{Merged: len(all), sharesSlot: key.sharesSlot}, MergePatience)
+		for _, r := range all {
+			r.isDone = err == nil
+		}
+	})
+}
+
+// lockAndRead runs reads concurrently under the locks of all. o says how they are merged.
+func lockAndRead(ctx context.Context, cluster Cluster, reads []*LockedRead, o Options, limit time.Duration) error {
 	var running panics.Group
 	defer running.Wait() // only after the locks are released, for which a slow read may be waiting
-	o := Options{Session: Session{Quorum: route.Quorum{W: 1}}, Hidden: lockedRead, Merged: merged, Workspace: true}
+	o.Quorum, o.Hidden, o.Workspace = route.Quorum{W: 1}, lockedRead, true
 	t := &Txn{ctx: ctx, cluster: cluster, opts: o}
 	return t.run(func(t *Txn) error {
 		t.begun = true

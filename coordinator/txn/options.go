@@ -123,18 +123,21 @@ type Options struct {
 	SendsCalls bool
 	// Guest is set if the body runs scripts that another node has shipped.
 	Guest *Guest
+
+	sharesSlot bool          // all of the Merged transactions want one slot
+	waited     time.Duration // in a merged commit that has not included the transaction in the end
 }
 
 // isOptional reports whether the transaction joins work that can also run apart.
 func (o *Options) isOptional() bool { return o.Merged > 0 || o.Hidden == JoinedPipeline }
 
-// patience returns how long a transaction waits for its locks. One of several merged ones may be the only one that
-// has to wait.
+// patience returns how long a transaction waits for its locks. Joined work soon gives up, as only a part of it may have to
+// wait. But transactions that share a slot would then queue for it one by one, and so make the next merged commit give up too.
 func (o *Options) patience() time.Duration {
-	if o.isOptional() {
+	if o.Hidden == JoinedPipeline || o.Merged > 0 && !o.sharesSlot {
 		return MergePatience
 	}
-	return maxLockWait
+	return max(MergePatience, maxLockWait-o.waited)
 }
 
 // SizePolicy is the fate of a transaction that is too large for two-phase commit. With the zero value, it fails with ErrTooLarge.
