@@ -38,6 +38,8 @@ type step struct {
 	// fault hits the last node while the clients work, and returns when it has passed.
 	fault    func(context.Context, *system.Cluster) error
 	endsNode bool // the fault does
+	// mustRecover has the clients work until well after the fault, and compares their rate with that before it.
+	mustRecover bool
 }
 
 // client is one connection.
@@ -95,6 +97,7 @@ func scenarios() []scenario {
 		fault("syncs", 3, stallSyncs),
 		fault("restart", 2, restartNode((*launch.Process).Stop)),
 		fault("crash", 2, restartNode((*launch.Process).Kill)),
+		recovery(),
 	}
 }
 

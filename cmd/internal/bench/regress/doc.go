@@ -3,10 +3,11 @@
 //
 //	cases.go    the scenarios and their faults
 //	shapes.go   the pipelines and shared keys of applications
+//	recovery.go hot loads that have to regain their rate after a disturbance
 //	request.go  the notation of their requests
 //	run.go      measures one round on a cluster of each program
 //	judge.go    decides what is worse
 //	compare.go  repeats what looks worse, and reports
 //
-// It must know no bound of its own, and no particular bug: the old program is the only yardstick.
+// It must know no particular bug: the old program is the only yardstick, even for the number of failures.
 package regress

@@ -100,6 +100,9 @@ func (s step) prepareKeys(ctx context.Context, c *system.Cluster) (tags *strings
 }
 
 func (s step) run(ctx context.Context, c *system.Cluster) (r result, err error) {
+	if s.mustRecover {
+		return s.runRecovery(ctx, c)
+	}
 	tags, err := s.prepareKeys(ctx, c)
 	if err != nil {
 		return r, err
