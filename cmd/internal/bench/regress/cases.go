@@ -91,8 +91,8 @@ func scenarios() []scenario {
 		{name: "shapes-3", nodes: 3, roundTrip: roundTrip, steps: allShapes()},
 		{name: "shapes-6", nodes: 6, roundTrip: roundTrip, steps: mainShapes()},
 		slowNode(),
-		frozenNode("pipelines", numbered(hotKeys, "SADD {led&} x; EXPIRE {led&} 600;"), "SADD {led!} y"),
-		frozenNode("readers", "MGET"+numbered(hotKeys, " {led&}"), "INCR {led!}"),
+		frozenNode("pipelines", numbered(hotKeys, "SADD {led&} x; EXPIRE {led&} 600;"), "SADD {led&} y"),
+		frozenNode("readers", "MGET"+numbered(hotKeys, " {led&}"), "INCR {led&}"),
 		fault("pause", 3, pauseNode(hiccup)),
 		fault("syncs", 3, stallSyncs),
 		fault("restart", 2, restartNode((*launch.Process).Stop)),
@@ -166,8 +166,12 @@ func slowNode() scenario {
 // frozenNode freezes a node whose own clients are busy with keys that the first node leads. The clients of the first node
 // write these keys, and so wait only for what the frozen node holds.
 func frozenNode(name, atFrozen, atLeader string) scenario {
+	var clients []client
+	for key := range hotKeys {
+		clients = append(clients, client{0, strings.ReplaceAll(atLeader, "&", fmt.Sprint(key))})
+	}
 	return scenario{name: "fault-frozen-" + name, nodes: 3, roundTrip: roundTrip, steps: []step{{
-		name: "writes at the leader", clients: slices.Repeat([]client{{0, atLeader}}, 6), times: 100,
+		name: "writes at the leader", clients: clients, times: 100,
 		rivals: slices.Repeat([]client{{2, atFrozen}}, 12), fault: pauseNode(2 * hiccup),
 	}}}
 }
