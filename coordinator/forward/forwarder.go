@@ -56,7 +56,7 @@ func (fw *Forwarder) SetExecutor(x Executor) { fw.queue.executor.Store(&x) }
 // closes all chunked replies.
 func (fw *Forwarder) Run(ctx context.Context) {
 	var workers sync.WaitGroup
-	for i := range execWorkers {
+	for i := range fw.queue.running {
 		workers.Go(func() { fw.queue.work(fw, i) })
 	}
 	<-ctx.Done()

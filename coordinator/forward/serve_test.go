@@ -31,8 +31,8 @@ func TestServeBound(t *testing.T) {
 		})
 		x := &Exec{Commands: []Command{{Args: [][]byte{[]byte("PING")}}}}
 		body := AppendExec(nil, x, []int32{0}, time.Second)
-		answers := make(chan peer.Reply, 2*maxQueuedJobs)
-		const sent = maxQueuedJobs + 2*execWorkers
+		sent := maxQueuedJobs + 2*execWorkers()
+		answers := make(chan peer.Reply, sent)
 		for range sent {
 			fw.ServeExec("", body, hlc.TimestampAt(time.Now().UnixMilli()), answer(func(r peer.Reply) { answers <- r }))
 		}
@@ -43,7 +43,7 @@ func TestServeBound(t *testing.T) {
 				t.Fatal(a.Err)
 			}
 		}
-		if refused < execWorkers/2 || refused > 2*execWorkers {
+		if refused < execWorkers()/2 || refused > 2*execWorkers() {
 			t.Fatalf("%d of %d refused", refused, sent)
 		}
 		close(hold)
