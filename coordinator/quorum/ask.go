@@ -22,6 +22,7 @@ type readLeg struct {
 	pos     int
 	owner   bool // a current owner; else a fallback
 	proxied bool // sent through the read's origin
+	order   wire.Order
 
 	asked []int32       // the group's items that the request in flight asks for
 	got   []wire.Answer // one for each item of the group
@@ -46,8 +47,8 @@ func (d *readDriver) sendRequests(g int, now time.Time) bool {
 
 // sendLeg sends the request in d.buf.
 func (d *readDriver) sendLeg(l *readLeg, now time.Time) {
-	l.Sent = now
-	wire.SetOrdered(d.buf, l.Node == d.groups[l.group].leader)
+	l.Sent, l.order = now, d.orderOf(l)
+	wire.SetOrder(d.buf, l.order)
 	d.Hold()
 	d.call(l, d.buf, d.AtLeast(d.q.router.Timeout()/4, now), l.Done)
 }
@@ -185,15 +186,12 @@ func (d *readDriver) collectAnswers(ctx context.Context) {
 // parseAnswer decodes a leg's answer. It leaves in l.asked the items that have to be asked for
 // again.
 func (d *readDriver) parseAnswer(ctx context.Context, g *readGroup, l *readLeg) (err error) {
-	decode := wire.DecodeAnswers
-	if l.Node == g.leader {
-		decode = wire.DecodeOrderedAnswers
-	}
-	if d.answers, err = decode(d.answers[:0], l.Body, len(l.asked)); err != nil {
+	if d.answers, err = wire.DecodeOrderedAnswers(d.answers[:0], l.Body, len(l.asked), l.order); err != nil {
 		return err
 	}
-	for i := 0; l.Node == g.leader && i < len(l.asked); i++ {
-		d.items[g.items[l.asked[i]]].leadersAge = d.answers[i].Age
+	for i := 0; l.order != 0 && i < len(l.asked); i++ {
+		it := &d.items[g.items[l.asked[i]]]
+		it.leadersAge, it.leadersNow = d.answers[i].Age, d.answers[i].Now
 	}
 	if err = d.resolveWithheld(ctx, g, l); err != nil {
 		return err

@@ -64,6 +64,7 @@ type readItem struct {
 	ordered    bool
 	leader     string        // as in [Read]
 	leadersAge time.Duration // as that node has answered
+	leadersNow int64         // likewise
 
 	strict     bool // only owners vote
 	optimistic bool // see OptimisticRead

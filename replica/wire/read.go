@@ -14,11 +14,11 @@ import (
 // KindRead is a digest read: it compares cells with the requester's digests, and fetches those
 // that differ.
 //
-//	request  flags 1 (1: without values, 2: of a stand-in, 4: of collections, 8: with leaves, 64: ordered),
+//	request  flags 1 (1: without values, 2: of a stand-in, 4: of collections, 8: with leaves, 16: with clock, 64: ordered),
 //	         with flag 128: a revoked term (terms.go), n, n × (key, digest 8; with flag 8: leaf 8;
 //	         with flag 4: 32 for Exchange, 48 for ForCommand; names n, n × bytes; bytes observed)
 //	answer   n, n × (status 1, and if it is Found: cell; if it is Delta: cell, bytes observed;
-//	         with flag 64: age in µs)
+//	         with flag 64: age in µs; with flag 16: Unix ms)
 const (
 	flagStripped    = 1
 	flagFallback    = 2
@@ -26,6 +26,7 @@ const (
 	flagLeaves      = 8
 	flagExchange    = 32
 	flagForCommand  = 16
+	flagClock       = 16 // of a request, where flagForCommand is of a query
 	flagOrdered     = 64
 	flagRevoked     = 128
 	minQueryBytes   = minKeyBytes + 8
@@ -94,6 +95,8 @@ type Answer struct {
 	// Age is, in the answer to an ordered read, for how long the key has been unchanged at its slot's leader. It is 0 if the
 	// replica cannot answer as that leader now.
 	Age time.Duration
+	// Now is that leader's clock before it has read the key, in Unix ms; 0: it was not asked for.
+	Now int64
 }
 
 // IsAhead reports whether the requester lacks more than the replica's log of recent writes
@@ -133,12 +136,19 @@ func AppendFallbackRead(dst []byte, queries []Query) []byte {
 // IsFallbackRead reports whether a KindRead request asks for what a fallback keeps.
 func IsFallbackRead(body []byte) bool { return len(body) > 0 && body[0]&flagFallback != 0 }
 
-// SetOrdered says whether a KindRead request is for the leader of its slots, whose answers have an Age.
-func SetOrdered(body []byte, ordered bool) {
-	body[0] = body[0]&^flagOrdered | flagIf(ordered, flagOrdered)
-}
+// Order says what a KindRead request asks of its receiver as the leader of its slots.
+type Order byte
 
-// IsOrderedRead reports what SetOrdered has said.
+// The values of Order. The zero value asks nothing.
+const (
+	WithAge   Order = flagOrdered
+	WithClock Order = flagOrdered | flagClock // the answers have an Age and a Now; it needs peer.VersionLeaderClock
+)
+
+// SetOrder sets the Order of a KindRead request.
+func SetOrder(body []byte, o Order) { body[0] = body[0]&^byte(WithClock) | byte(o) }
+
+// IsOrderedRead reports whether a KindRead request has an Order.
 func IsOrderedRead(body []byte) bool { return len(body) > 0 && body[0]&flagOrdered != 0 }
 
 // AsOwnerRead returns the same request as one that asks an owner.
@@ -153,6 +163,7 @@ func AsOwnerRead(body []byte) []byte {
 type ReadRequest struct {
 	reader
 	Stripped    bool
+	Order       Order
 	Revoked     uint64 // see ReadWithRevoked
 	collections bool
 	leaves      bool
@@ -163,7 +174,9 @@ type ReadRequest struct {
 func ParseRead(body []byte) ReadRequest {
 	q := ReadRequest{reader: reader{Reader: codec.Read(body)}}
 	flags := q.Byte()
-	q.Check(flags&^(flagStripped|flagFallback|flagCollections|flagLeaves|flagOrdered|flagRevoked) == 0)
+	q.Check(flags&^(flagStripped|flagFallback|flagCollections|flagLeaves|flagClock|flagOrdered|flagRevoked) == 0)
+	q.Order = Order(flags) & WithClock
+	q.Check(q.Order != flagClock)
 	if flags&flagRevoked != 0 {
 		q.Revoked = q.Uint()
 	}
@@ -229,6 +242,17 @@ func AppendAnswer(dst []byte, a *Answer) []byte {
 	return dst
 }
 
+// AppendOrder appends what follows an answer if its request has an Order.
+func AppendOrder(dst []byte, a *Answer, o Order) []byte {
+	if o != 0 {
+		dst = AppendAge(dst, a.Age)
+	}
+	if o == WithClock {
+		dst = binary.AppendUvarint(dst, uint64(a.Now))
+	}
+	return dst
+}
+
 // AppendAge appends an [Answer.Age].
 func AppendAge(dst []byte, age time.Duration) []byte {
 	return binary.AppendUvarint(dst, uint64(age.Microseconds()))
@@ -242,15 +266,11 @@ func ReadAge(r *codec.Reader) time.Duration {
 // DecodeAnswers appends the answers to a KindRead request of n queries to dst. The cells do not
 // alias body.
 func DecodeAnswers(dst []Answer, body []byte, n int) ([]Answer, error) {
-	return decodeAnswers(dst, body, n, false)
+	return DecodeOrderedAnswers(dst, body, n, 0)
 }
 
-// DecodeOrderedAnswers is DecodeAnswers for an ordered read.
-func DecodeOrderedAnswers(dst []Answer, body []byte, n int) ([]Answer, error) {
-	return decodeAnswers(dst, body, n, true)
-}
-
-func decodeAnswers(dst []Answer, body []byte, n int, ordered bool) ([]Answer, error) {
+// DecodeOrderedAnswers is DecodeAnswers for a request with any Order.
+func DecodeOrderedAnswers(dst []Answer, body []byte, n int, o Order) ([]Answer, error) {
 	r := reader{Reader: codec.Read(body)}
 	r.Check(r.Uint() == uint64(n))
 	for i := 0; i < n && !r.Bad; i++ {
@@ -265,8 +285,11 @@ func decodeAnswers(dst []Answer, body []byte, n int, ordered bool) ([]Answer, er
 			}
 			a.Observed = r.dotSet()
 		}
-		if ordered {
+		if o != 0 {
 			a.Age = ReadAge(&r.Reader)
+		}
+		if o == WithClock {
+			a.Now = int64(r.UpTo(math.MaxInt64))
 		}
 		dst = append(dst, a)
 	}

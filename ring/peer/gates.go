@@ -8,4 +8,5 @@ package peer
 const (
 	VersionStartCompare Version = 9 // KindStartCompare
 	VersionTerms        Version = 9 // KindLeadership, KindRecordInTerm, KindRelayed, and the terms in locks, reads and the answers to copies
+	VersionLeaderClock  Version = 9 // wire.WithClock
 )

@@ -76,3 +76,27 @@ func TestExpiryAfterWrongClock(t *testing.T) {
 		}
 	})
 }
+
+// The leader's clock decides when a string expires, whether the clock of a client's node is ahead of it or behind
+// (invariant: linearizability).
+func TestStringExpiresEverywhereAtOnce(t *testing.T) {
+	inSite(t, 3, nil, func(s *siteRun) {
+		const keys = 12 // so that each node leads some
+		s.mustFault(s.t, "skew eu2 700ms", "skew eu3 1400ms")
+		s.each("eu1", keys, "SET k# v PX 3000")
+		expired := map[int]bool{}
+		for began := time.Now(); time.Since(began) < 5*time.Second; time.Sleep(100 * time.Millisecond) {
+			for key := range keys {
+				for _, node := range s.Names() {
+					reply := s.do(node, fmt.Sprint("GET k", key))
+					if expired[key] = expired[key] || reply != "v"; expired[key] && reply != "(nil)" {
+						s.t.Fatalf("after %v, k%d has expired, and is %s at %s", time.Since(began), key, reply, node)
+					}
+				}
+			}
+		}
+		for key := range keys {
+			s.want("eu1", fmt.Sprint("EXISTS k", key), "(integer) 0")
+		}
+	})
+}
