@@ -125,7 +125,7 @@ type Options struct {
 	Guest *Guest
 
 	sharesSlot bool          // all of the Merged transactions want one slot
-	waited     time.Duration // in a merged commit that has not included the transaction in the end
+	waited     time.Duration // in earlier attempts, and in a merged commit that has left the transaction out
 }
 
 // isOptional reports whether the transaction joins work that can also run apart.
