@@ -167,6 +167,9 @@ func (r exclusionRow) run(l *exclusiveLoad, rng *rand.Rand) {
 		operator.Go(func() { l.runSteps(changeSteps) })
 		l.runSteps(faultSteps)
 		operator.Wait()
+		if r.change == "restart" { // attempts are judged only once that node has connected
+			time.Sleep(silenceNoticed)
+		}
 		time.Sleep(gray.Grace + 2*pairInterval)
 	})
 	if r.change == "leave" {
