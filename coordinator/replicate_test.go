@@ -1,9 +1,11 @@
 package coordinator
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // prepare returns a transaction's writes of keys, divided among their leaders as node n sees them. A
@@ -95,6 +98,23 @@ func TestReplicateNeedsTheLeaderAndW(t *testing.T) {
 			if got := n.Replicate(context.Background(), route.Quorum{W: w}, r.prepare(n, "", "k")); got.OK != want {
 				t.Errorf("with two of three owners at W = %d: ok %t", w, got.OK)
 			}
+		}
+	})
+}
+
+// A SET that an EXPIRE follows is restamped, although the transaction's last write to its key has no value.
+func TestRestampSkipsRenewals(t *testing.T) {
+	bubble(t, 2, Options{}, func(r *rig) {
+		n := r.nodes["n1"]
+		set := r.prepare(n, "", "k")[0].Cells[0]
+		_, delta, _, err := set.Cell.Renew(version.Mint{Time: n.replica.Timestamp()}, math.MaxInt64, true)
+		if err != nil || !delta.Cell().IsBlank() {
+			t.Fatalf("the renewal is %v: %v", delta.Cell(), err)
+		}
+		cells := []wire.KeyedCell{set, {Key: set.Key, Cell: delta.Cell()}}
+		got := n.RestampRequests(cells, func(wire.Key) bool { return true }, []wire.Shadowed{{Key: set.Key, Time: n.replica.Timestamp()}})
+		if len(got) != 1 || !bytes.Equal(got[0].Args[2], set.Cell.Bytes()) {
+			t.Errorf("the restamps are %q", got)
 		}
 	})
 }
