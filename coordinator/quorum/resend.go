@@ -10,7 +10,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// The renewal of a long string travels without the value. Replicas that miss the renewal may free the
+// The renewal of a string that is not short travels without the value. Replicas that miss the renewal may free the
 // value at its old expiry, so those that count for W must hold both (invariant: no lost writes). If one
 // lacks the value, the whole cell follows before the renewal is acknowledged.
 

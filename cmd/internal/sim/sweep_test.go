@@ -101,17 +101,19 @@ func TestFieldsExpireWhileANodeIsDown(t *testing.T) {
 
 // A replica that counts for a renewal's quorum has the value too (invariant: no lost writes).
 func TestRenewalBringsItsValue(t *testing.T) {
-	const keys, length = 10, 20_000
+	const keys = 10
 	for _, renewal := range []string{"PERSIST k#", "EVAL redis.call('persist',KEYS[1])redis.call('incr',KEYS[2]) 2 k# other"} {
-		inSite(t, 4, nil, func(s *siteRun) {
-			s.each("eu1", keys, "SET k# "+strings.Repeat("v", length)+" EX 100")
-			succeed(s.t, errors.Join(s.AwaitSettled(), s.Stop("eu3"), s.Stop("eu4")))
-			s.each("eu1", keys, renewal)
-			for _, node := range []string{"eu1", "eu2"} {
-				if stored, _ := s.storedAt(node); stored[bytesStored] < keys*length {
-					t.Errorf("after %s, %s has %d bytes", renewal, node, stored[bytesStored])
+		for _, length := range []int{5_000, 20_000} { // the second has a row of its own
+			inSite(t, 4, nil, func(s *siteRun) {
+				s.each("eu1", keys, "SET k# "+strings.Repeat("v", length)+" EX 100")
+				succeed(s.t, errors.Join(s.AwaitSettled(), s.Stop("eu3"), s.Stop("eu4")))
+				s.each("eu1", keys, renewal)
+				for _, node := range []string{"eu1", "eu2"} {
+					if stored, _ := s.storedAt(node); int(stored[bytesStored]) < keys*length {
+						t.Errorf("after %s, %s has %d bytes", renewal, node, stored[bytesStored])
+					}
 				}
-			}
-		})
+			})
+		}
 	}
 }
