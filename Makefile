@@ -171,12 +171,13 @@ servers: ## Install Kvrocks and Redis 8.8 in bin, if micromamba is there; otherw
 
 COMPARE = bin/bench -markdown $(addprefix -beside ,$(BESIDE))
 
-headline: servers build benchtool ## Commands and job queues beside Redis and Kvrocks, with writes on two disks and without syncs (BESIDE another binary): a quarter of an hour
+headline: servers build benchtool ## Commands and job queues beside Redis and Kvrocks, with writes on two disks, without syncs, and with a network (BESIDE another binary): needs root for the last, and twenty minutes
 	$(COMPARE)
 	$(COMPARE) -half
 	$(COMPARE) -jobs 2000
 	$(COMPARE) -limiters
 	$(COMPARE) -unsynced
+	$(COMPARE) -network
 
 # Commits are built without the compiler's profile, and so is this tree.
 OLD ?= $(shell grep '^[0-9a-f]' $(BLACKBOX)/testdata/previous)

@@ -48,6 +48,7 @@ var measurements = []measurement{
 	{"half", false, medium, compare.HalfLoad, "compare p99.9 at half of each system's rate"},
 	{"jobs", true, medium, compare.Jobs, "compare how fast BullMQ and Sidekiq run so many `jobs`"},
 	{"limiters", false, pace{5, time.Second}, compare.Limiters, "compare a rate limiter's script, on one key and on many"},
+	{"network", false, pace{5, 500 * time.Millisecond}, compare.Network, "compare commands, a limiter and BullMQ with a round trip of 1 ms between the nodes, as root"},
 	{"counts", false, short, compare.Counts, "count the syncs, socket writes, wakeups, allocations and written bytes of a request"},
 	{"reads", false, short, compare.Reads, "compare GET at R = 1"},
 	{"durability", false, short, compare.Durability, "compare the durabilities one and always with interval"},

@@ -107,14 +107,16 @@ const limiter = `local used = redis.call('INCRBY', KEYS[1], ARGV[1])
 if used == tonumber(ARGV[1]) then redis.call('PEXPIRE', KEYS[1], ARGV[2]) end
 return {used, redis.call('PTTL', KEYS[1])}`
 
+var hotLimiter, manyLimiters = limiterOn("limiter, one key", 1), limiterOn("limiter, many keys", 20_000)
+
+func limiterOn(name string, keys int) load.Request {
+	return load.NewScript(name, limiter, "1 limit:# 1 60000", load.NewRequest("SET", "SET limit:# 0 PX 60000", keys))
+}
+
 // Limiters compares a rate limiter's script, with clients at all nodes: on one hot key, and on many keys.
 func Limiters(ctx context.Context, o measure.Options) error {
-	on := func(name string, keys int) load.Request {
-		return load.NewScript(name, limiter, "1 limit:# 1 60000", load.NewRequest("SET", "SET limit:# 0 PX 60000", keys))
-	}
-	hot, many := on("limiter, one key", 1), on("limiter, many keys", 20_000)
 	o.Spread = true
-	return comparison{systems: withRedis(o), loads: []load.Load{hot.Singly(), many.Singly(), many.Pipelined()}, figures: []figure{rate, cpu}}.print(ctx, o)
+	return comparison{systems: withRedis(o), loads: []load.Load{hotLimiter.Singly(), manyLimiters.Singly(), manyLimiters.Pipelined()}, figures: []figure{rate, cpu}}.print(ctx, o)
 }
 
 // Scripts compares scripts of two commands: on one key, and on keys of two slots.

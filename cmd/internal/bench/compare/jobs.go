@@ -29,7 +29,11 @@ var applications = []application{
 // Jobs compares how fast job queues run o.Size jobs. Their libraries never wait for a replica, so Redis
 // answers them when a write is on one disk.
 func Jobs(ctx context.Context, o measure.Options) error {
-	systems, err := startSystems(ctx, o, withRedis(o))
+	return compareJobs(ctx, o, withRedis(o), applications)
+}
+
+func compareJobs(ctx context.Context, o measure.Options, specs []system.Spec, applications []application) error {
+	systems, err := startSystems(ctx, o, specs)
 	defer func() { nodesOf(systems).Stop() }()
 	if err != nil {
 		return err
@@ -41,7 +45,7 @@ func Jobs(ctx context.Context, o measure.Options) error {
 			continue
 		}
 		for _, s := range systems {
-			s.Loader = jobLoader{s.Loader, a, s.Addr(), o.Size}
+			s.Loader = jobLoader{s.Loader, a, system.HostOf(o, 0), s.Addr(), o.Size}
 		}
 		t := trial{Load: load.Request{Name: a.name}.Singly()}
 		row, err := takeRounds(ctx, o, systems, t)
@@ -62,6 +66,7 @@ func Jobs(ctx context.Context, o measure.Options) error {
 type jobLoader struct {
 	system.Loader
 	application
+	host *netlab.Host // nil: this machine
 	addr string
 	jobs int
 }
@@ -70,10 +75,19 @@ func (l jobLoader) Measure(ctx context.Context, _ load.Load, _ time.Duration) (l
 	program := exec.CommandContext(ctx, l.interpreter, l.program, l.addr, strconv.Itoa(l.jobs), l.queue)
 	program.Stderr = os.Stderr
 	netlab.DieWithParent(program)
-	out, err := program.Output()
 	var seconds float64
-	if err == nil {
-		_, err = fmt.Sscan(string(out), &seconds)
+	run := func() error {
+		out, err := program.Output()
+		if err == nil {
+			_, err = fmt.Sscan(string(out), &seconds)
+		}
+		return err
+	}
+	var err error
+	if l.host != nil {
+		err = l.host.Do(run)
+	} else {
+		err = run()
 	}
 	return load.Result{Times: make(load.Times, l.jobs), Took: time.Duration(seconds * float64(time.Second))}, err
 }

@@ -8,24 +8,27 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
 // Options say how a measurement is taken.
 type Options struct {
-	Binary   string        // of dynaring
-	Beside   []string      // other binaries of dynaring, which comparisons add as systems
-	Rounds   int           // figures are medians over them
-	Turn     time.Duration // how long one system gets one load in a round
-	Clients  int           // connections
-	Members  int           // of dynaring in a comparison; 0: as many as there are replicas
-	Spread   bool          // a comparison connects to all of dynaring's nodes, not to one
-	Unsynced bool          // no system syncs a write before it answers
-	Size     int           // keys, elements or MiB, as the measurement's flag says
-	Only     string        // a part of the name of what is to be measured
-	Loads    []string      // of a comparison, as SET or GET/16; none: all
-	Data     DataSet       // of a comparison beyond the cache
-	Profiles string        // a folder for CPU profiles of a comparison's loads; empty: none are taken
-	Cut      time.Duration // how long the link between two sites is cut before they catch up
+	Binary   string         // of dynaring
+	Beside   []string       // other binaries of dynaring, which comparisons add as systems
+	Rounds   int            // figures are medians over them
+	Turn     time.Duration  // how long one system gets one load in a round
+	Clients  int            // connections
+	Members  int            // of dynaring in a comparison; 0: as many as there are replicas
+	Spread   bool           // a comparison connects to all of dynaring's nodes, not to one
+	Unsynced bool           // no system syncs a write before it answers
+	Size     int            // keys, elements or MiB, as the measurement's flag says
+	Only     string         // a part of the name of what is to be measured
+	Loads    []string       // of a comparison, as SET or GET/16; none: all
+	Data     DataSet        // of a comparison beyond the cache
+	Profiles string         // a folder for CPU profiles of a comparison's loads; empty: none are taken
+	Cut      time.Duration  // how long the link between two sites is cut before they catch up
+	Hosts    []*netlab.Host // over which a system's nodes are spread; none: they run on loopback
 	Markdown bool
 	Port     int    // the first that servers use
 	Dir      string // for data and logs; it is gone in the end

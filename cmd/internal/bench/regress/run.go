@@ -42,8 +42,8 @@ func (s scenario) withHosts(ctx context.Context, run func(context.Context, []*ne
 func (s scenario) runRound(ctx context.Context, o measure.Options, hosts []*netlab.Host, programs [2]string, round int, all []turns) error {
 	var clusters [2]*system.Cluster
 	for side := range clusters {
-		o.Binary, o.Members, o.Port = programs[side], s.nodes, o.Port+side*system.Ports
-		c := &system.Cluster{Options: o, Hosts: hosts, Args: strings.Fields(s.flags)}
+		o.Binary, o.Members, o.Hosts, o.Port = programs[side], s.nodes, hosts, o.Port+side*system.Ports
+		c := &system.Cluster{Options: o, Args: strings.Fields(s.flags)}
 		for i := range s.nodes { // founders need not wait for each other's slots
 			c.Args = append(c.Args, "--first-nodes", c.Name(i))
 		}

@@ -98,7 +98,8 @@ func newPair(o measure.Options, lab *netlab.Lab) *pair {
 
 // nodesOn describes three nodes on a host of the lab.
 func (p *pair) nodesOn(host int, site string) *system.Cluster {
-	c := &system.Cluster{Options: p.Options, Hosts: p.lab.Hosts[host : host+1], Site: site}
+	c := &system.Cluster{Options: p.Options, Site: site}
+	c.Hosts = p.lab.Hosts[host : host+1]
 	c.Port += host * system.Ports
 	return c
 }

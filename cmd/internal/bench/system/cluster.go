@@ -13,8 +13,6 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
 	"github.com/dynaring/dynaring/cmd/internal/bench/process"
-	"github.com/dynaring/dynaring/cmd/internal/launch"
-	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
 // The distances of a node's other ports from its port for clients.
@@ -38,8 +36,7 @@ type Cluster struct {
 	measure.Options
 	Args  []string // extra flags for every node
 	Nodes process.Group
-	Hosts []*netlab.Host // over which the nodes are spread; none: they run on loopback
-	Site  string         // begins the names of the nodes, and is their --site
+	Site  string // begins the names of the nodes, and is their --site
 
 	tls bool // the nodes have TLS ports too
 }
@@ -73,6 +70,14 @@ func (spec Spec) WithClusterClients() Spec {
 	}}
 }
 
+// WithMembers returns dynaring with so many nodes.
+func (spec Spec) WithMembers(n int) Spec {
+	return Spec{fmt.Sprintf("%s, %d nodes", spec.Name, n), func(s *System, o measure.Options) error {
+		o.Members = n
+		return spec.launch(s, o)
+	}}
+}
+
 // Name returns a node's name.
 func (c *Cluster) Name(i int) string { return fmt.Sprintf("%s%d", cmp.Or(c.Site, "n"), i+1) }
 
@@ -80,17 +85,7 @@ func (c *Cluster) Name(i int) string { return fmt.Sprintf("%s%d", cmp.Or(c.Site,
 func (c *Cluster) Addr(i int) string { return c.addrAt(i, 0) }
 
 func (c *Cluster) addrAt(i, distance int) string {
-	if host := c.host(i); host != nil {
-		return fmt.Sprintf("%s:%d", host.Addr(), c.Port+i+distance)
-	}
-	return launch.Loopback(c.Port + i + distance)
-}
-
-func (c *Cluster) host(i int) *netlab.Host {
-	if len(c.Hosts) == 0 {
-		return nil
-	}
-	return c.Hosts[i%len(c.Hosts)]
+	return fmt.Sprintf("%s:%d", ipOf(c.Options, i), c.Port+i+distance)
 }
 
 // Seed returns an address at which the nodes of another site can join.
@@ -147,7 +142,7 @@ func (c *Cluster) Start(i int) error {
 	for _, seed := range c.addrsAt(gossipPort) {
 		args = append(args, "--join", seed)
 	}
-	p, err := startNode(c.host(i), c.Options, i, c.Binary, append(args, c.Args...)...)
+	p, err := startNode(c.Options, i, c.Binary, append(args, c.Args...)...)
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func launchRedis(nodes int, wait string, args ...string) func(*System, measure.O
 			defer c.Close()
 			return c.Save(ctx).Err()
 		}
-		args := append([]string{"--save", "", "--repl-diskless-sync-delay", "0"}, args...)
+		args := append([]string{"--save", "", "--repl-diskless-sync-delay", "0", "--protected-mode", "no"}, args...)
 		return s.launchMaster(o, "redis-server", nodes, args)
 	}
 }
@@ -90,9 +90,9 @@ func (s *System) launchMaster(o measure.Options, name string, nodes int, args []
 	}
 	s.Version = name + " " + versionOf(program, "--version")
 	for i := range nodes {
-		own := []string{"--bind", "127.0.0.1", "--port", strconv.Itoa(o.Port + i), "--dir", dataDir(o, i)}
+		own := []string{"--bind", ipOf(o, i), "--port", strconv.Itoa(o.Port + i), "--dir", dataDir(o, i)}
 		if i > 0 {
-			own = append(own, "--slaveof", "127.0.0.1 "+strconv.Itoa(o.Port))
+			own = append(own, "--slaveof", ipOf(o, 0)+" "+strconv.Itoa(o.Port))
 		}
 		if err := s.launchNode(o, i, program, slices.Concat(own, args)...); err != nil {
 			return err

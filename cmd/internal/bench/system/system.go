@@ -70,7 +70,7 @@ func (spec Spec) Start(ctx context.Context, o measure.Options) (*System, error) 
 }
 
 // Addr returns the address of the node that plain clients use.
-func (s *System) Addr() string { return launch.Loopback(s.options.Port) }
+func (s *System) Addr() string { return fmt.Sprintf("%s:%d", ipOf(s.options, 0), s.options.Port) }
 
 // WaitUntilReady returns when all nodes are connected and have the same data.
 func (s *System) WaitUntilReady(ctx context.Context) error {
@@ -101,7 +101,7 @@ func (s *System) DiskUsage(ctx context.Context) (all, tables int64, err error) {
 }
 
 func (s *System) launchNode(o measure.Options, i int, program string, args ...string) error {
-	p, err := startNode(nil, o, i, program, args...)
+	p, err := startNode(o, i, program, args...)
 	if err == nil {
 		s.Nodes = append(s.Nodes, p)
 	}
@@ -109,7 +109,7 @@ func (s *System) launchNode(o measure.Options, i int, program string, args ...st
 }
 
 // startNode starts the program of a system's ith node, which serves clients at o.Port+i.
-func startNode(host *netlab.Host, o measure.Options, i int, program string, args ...string) (*launch.Process, error) {
+func startNode(o measure.Options, i int, program string, args ...string) (*launch.Process, error) {
 	l, err := net.Listen("tcp", launch.Loopback(o.Port+i))
 	if err != nil {
 		return nil, fmt.Errorf("%w: choose other ports with -port", err)
@@ -118,7 +118,22 @@ func startNode(host *netlab.Host, o measure.Options, i int, program string, args
 	if err := os.MkdirAll(dataDir(o, i), 0o700); err != nil {
 		return nil, err
 	}
-	return launch.Command{Program: program, Args: args, LogFile: cmp.Or(o.Log, dataDir(o, i)+".log"), Host: host}.Start()
+	return launch.Command{Program: program, Args: args, LogFile: cmp.Or(o.Log, dataDir(o, i)+".log"), Host: HostOf(o, i)}.Start()
+}
+
+// HostOf returns the host of a system's ith node; nil: it runs on loopback.
+func HostOf(o measure.Options, i int) *netlab.Host {
+	if len(o.Hosts) == 0 {
+		return nil
+	}
+	return o.Hosts[i%len(o.Hosts)]
+}
+
+func ipOf(o measure.Options, i int) string {
+	if host := HostOf(o, i); host != nil {
+		return host.Addr()
+	}
+	return "127.0.0.1"
 }
 
 func dataDir(o measure.Options, i int) string { return filepath.Join(o.Dir, strconv.Itoa(o.Port+i)) }
