@@ -18,6 +18,7 @@ type Stats struct {
 
 	JoinedPipelines uint64 // that have committed as one transaction
 	LockedReads     uint64 // reads of several slots that have asked for locks
+	Delegated       uint64 // scripts, or pipelines of scripts, that have run at the leader of a hot slot
 
 	Takeovers    uint64 // how often this node has set out to lead in place of an absent one
 	RevokedTerms uint64 // how often it has had the members revoke another node's term
@@ -56,6 +57,7 @@ func (c *Coordinator) Stats() Stats {
 		TxnCommits:      c.Commits.Load(),
 		JoinedPipelines: c.Merger().Counters.JoinedPipelines.Load(),
 		LockedReads:     c.Merger().Counters.LockedReads.Load(),
+		Delegated:       c.Merger().Counters.Delegated.Load(),
 		Takeovers:       c.Leadership.Counters.Takeovers.Load(),
 		RevokedTerms:    c.Leadership.Counters.RevokedTerms.Load(),
 		Unordered:       q.Unordered.Load(),

@@ -226,7 +226,7 @@ func describeRequest(kind uint8, body []byte) (string, func(answer []byte) strin
 	case peer.KindLeadership:
 		return describeLeadership(body)
 	case peer.KindRecordInTerm:
-		record, _, _ := wire.CutRecordTerm(body)
+		record, _ := wire.CutRecordTrailer(body)
 		return describeRequest(peer.KindCommitRecord, record)
 	case peer.KindApply:
 		cells, _, err := wire.DecodeApplyFor(body)

@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
-// This file is both ends of package delegate. What cannot be delegated runs at its client's node as usual.
+// This file is both ends of package delegate, except for what resp/script does for hot slots. What cannot be delegated runs at its client's node as usual.
 
 // mayDelegate reports whether this node is ejected, and need not see each call of the client's transactions.
 func (b *batch) mayDelegate() bool { return b.s.opts.Delegate.IsActive() && !b.hooked }
@@ -65,7 +65,7 @@ func (b *batch) delegateJobs(jobs []*script.Job) bool {
 	return replies != nil
 }
 
-// RunDelegated runs an ejected node's request, and returns the response. If ok is false, it has done nothing. After a panic
+// RunDelegated runs another node's request, and returns the response. If ok is false, it has done nothing. After a panic
 // the response is empty.
 func (s *Server) RunDelegated(ctx context.Context, body []byte) (response []byte, ok bool) {
 	req, ok := delegate.DecodeRequest(body)
@@ -85,11 +85,19 @@ func (s *Server) RunDelegated(ctx context.Context, body []byte) (response []byte
 		ss.View = topology.ClusterView
 	}
 	ss.SelectDB(req.DB)
+	if work := s.plainWork.Load(); work != nil && req.Hot != nil {
+		ctx = *work
+	}
 	s.opts.Panics.Catch(func() {
 		b := s.getBatch(ctx, ss)
 		b.hooked, b.Command = false, commands[0].Command
-		replies := b.runDelegated(&req, commands)
-		response = new(delegate.Response{Replies: replies, SawSecret: b.ScriptSawSecret}).Encode()
+		if req.Hot != nil {
+			response = s.scripts.RunDelegated(&b.Caller, &req, commands).Encode()
+		} else {
+			replies := b.runDelegated(&req, commands)
+			response = new(delegate.Response{Replies: replies, SawSecret: b.ScriptSawSecret}).Encode()
+		}
+		s.Counters.AddBatch(b.Now, 0, 0, b.Keys.Found, b.Keys.Missed)
 		b.recordScriptCalls()
 		b.scriptCalls = nil
 		s.putBatch(b)

@@ -39,7 +39,7 @@ type Options struct {
 
 	Feed dispatch.ChangeFeed // required
 
-	// Delegate takes the transactions of the clients while this node is ejected.
+	// Delegate takes the transactions of the clients while this node is ejected, and the scripts of hot slots.
 	Delegate delegate.Client
 
 	// NotJoined returns the error for clients while the node is not a member; nil: ring.ErrLoading.

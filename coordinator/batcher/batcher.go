@@ -45,6 +45,11 @@ type batch[T any] struct {
 // a batch runs it with its own do, which must not keep the slice. A batch has work of one key, in
 // the order of arrival. If do panics, the other callers return as usual.
 func (b *Batcher[K, T]) Do(key K, work T, size int, do func(all []T)) {
+	b.DoOverlapping(key, work, size, func(all []T, _ func()) { do(all) })
+}
+
+// DoOverlapping is Do for a batch that can let the next one start before it is over. do may call startNext any number of times.
+func (b *Batcher[K, T]) DoOverlapping(key K, work T, size int, do func(all []T, startNext func())) {
 	b.mu.Lock()
 	q := b.queueOf(key)
 	if t := q.open; t != nil && t.size+size <= b.MaxSize {
@@ -59,7 +64,7 @@ func (b *Batcher[K, T]) Do(key K, work T, size int, do func(all []T)) {
 	b.awaitTurn(q, t)
 	b.mu.Unlock()
 	defer b.finishBatch(key, t)
-	do(t.work)
+	do(t.work, func() { b.startNext(key, t) })
 }
 
 func (t *batch[T]) add(work T, size int) {
@@ -137,9 +142,16 @@ func (b *Batcher[K, T]) startBatch(q *queue[T], t *batch[T]) {
 
 // finishBatch starts the next batch of t's key, and releases t's other callers.
 func (b *Batcher[K, T]) finishBatch(key K, t *batch[T]) {
+	b.startNext(key, t)
+	t.done.Done()
+	b.leaveBatch(t)
+}
+
+func (b *Batcher[K, T]) startNext(key K, t *batch[T]) {
 	b.mu.Lock()
+	defer b.mu.Unlock()
 	switch q := b.queues[key]; {
-	case q == nil || q.running != t: // t was overtaken
+	case q == nil || q.running != t: // t was overtaken, or has started the next one already
 	case len(q.waiting) > 0:
 		b.startBatch(q, q.waiting[0])
 		q.waiting = slices.Delete(q.waiting, 0, 1)
@@ -148,9 +160,6 @@ func (b *Batcher[K, T]) finishBatch(key K, t *batch[T]) {
 		delete(b.queues, key)
 		q.running, q.open, b.spare = nil, nil, append(b.spare, q)
 	}
-	b.mu.Unlock()
-	t.done.Done()
-	b.leaveBatch(t)
 }
 
 func (b *Batcher[K, T]) leaveBatch(t *batch[T]) {

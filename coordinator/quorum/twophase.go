@@ -24,6 +24,8 @@ type Prepared struct {
 	// Commit has the leader store its own copy, and calls done once that is durable or has failed. It
 	// does not wait for the leader. done never blocks.
 	Commit func(done func(error))
+	// OnSent is called once all copies of the whole transaction are on their way. It may be nil.
+	OnSent func()
 
 	optional bool // the quorum need not include the leader, which holds no locks: see Relay
 }
@@ -102,6 +104,9 @@ func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []
 	} else {
 		c.commitAtLeaders(prepared)
 		c.sendCoalesced(legs)
+	}
+	if len(prepared) > 0 && prepared[0].OnSent != nil {
+		prepared[0].OnSent()
 	}
 	var otherSite *siteWait
 	if asked.TwoSites {

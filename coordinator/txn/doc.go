@@ -16,6 +16,7 @@
 //	hidden.go     transactions that no client has asked for
 //	txn.go        what a transaction's body may do; WATCH
 //	merge.go      group commit: one two-phase commit for the transactions that wait at this node
+//	delegation.go  the scripts of a hot slot: its leader runs and commits them
 //	ship.go       a script whose slot is not here: its leader runs it
 //	workspace.go  any other script: its calls run here, and the leaders validate them
 //	protocol.go   the choice of a protocol
@@ -40,6 +41,7 @@
 //	prepared_reads.go has reads wait for the commits of their keys
 //	leadership.go     its part in package leadership: barriers (pending.go), and the terms of locks and records
 //	previous_release.go  the same with members that have no terms
+//	receipts.go       says what has become of a delegated request (package receipt)
 //	recover.go        recovers in-doubt transactions
 //	commit_record.go  stores commit records at W nodes
 //	prepare.go        prepares, commits and aborts; replies.go bounds the replies

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/txn/receipt"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -14,6 +15,9 @@ type Effects struct {
 	flags  effect
 	merged int                // as in Options
 	change storage.SizeChange // by the calls in the workspace
+
+	writes   int            // calls
+	receipts receipt.Bundle // of delegated requests
 }
 
 // effect is a set of flags. They travel with the outcome of shipped scripts.
@@ -65,6 +69,7 @@ func (t *Txn) noteCalls(calls []*command.Call) {
 			continue
 		}
 		s.writes++
+		e.writes++
 		if !c.ChecksWatch && !c.Blocks() {
 			e.flags |= isWrite
 		}

@@ -44,9 +44,9 @@ func (t *twoPhase) wasReplaced(l *leader) bool {
 
 // storesRecordLast is the second half of rule 6. A new record that only its coordinator had would be invisible while the
 // coordinator is down, and would commit when it is back, after others have read the old values. No revocation could prevent that.
-// Of two members neither can replace the other, except at W = 1, which only WATCH has to withstand.
+// Of two members neither can replace the other, except at W = 1, which only WATCH and receipts have to withstand.
 func (t *twoPhase) storesRecordLast() bool {
-	return len(t.m.router.Ring().Members()) > 2 || len(t.opts.Watch) > 0
+	return len(t.m.router.Ring().Members()) > 2 || len(t.opts.Watch) > 0 || !t.effects.receipts.IsEmpty()
 }
 
 // lacksWitness reports whether a leader has granted its locks without a term, which is only enough at W = 1.

@@ -35,12 +35,6 @@ const (
 	contendedFor = time.Second
 )
 
-// HiddenCounters count since the node's start.
-type HiddenCounters struct {
-	JoinedPipelines atomic.Uint64 // that have committed
-	LockedReads     atomic.Uint64
-}
-
 // runJoined runs a JoinedPipeline. With TryLock it does not even try beside recent contention: the pipelines that have given
 // up hold no locks, so it would get them, and stall those.
 func (t *Txn) runJoined(body func(*Txn) error) error {

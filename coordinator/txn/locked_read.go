@@ -51,7 +51,7 @@ func ReadUnderLocks(ctx context.Context, cluster Cluster, r *LockedRead) error {
 	if r.isDone {
 		return nil
 	}
-	return lockAndRead(ctx, cluster, []*LockedRead{r}, Options{waited: time.Since(began)}, r.Limit) // another may have been the cause
+	return lockAndRead(ctx, cluster, []*LockedRead{r}, Options{Waited: time.Since(began)}, r.Limit) // another may have been the cause
 }
 
 // readKey is what reads must have in common to share their locks.

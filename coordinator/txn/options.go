@@ -123,9 +123,14 @@ type Options struct {
 	SendsCalls bool
 	// Guest is set if the body runs scripts that another node has shipped.
 	Guest *Guest
+	// Delegated is set if it runs scripts that another node has delegated (delegation.go). It needs MergeBytes.
+	Delegated *Delegated
+	// Waited is how long it has waited for its locks already: in earlier attempts, at a delegate, or in a merged commit that
+	// has left it out.
+	Waited time.Duration
 
-	sharesSlot bool          // all of the Merged transactions want one slot
-	waited     time.Duration // in earlier attempts, and in a merged commit that has left the transaction out
+	sharesSlot bool   // all of the Merged transactions want one slot
+	onSent     func() // is called when a commit has sent its writes; may be nil
 }
 
 // isOptional reports whether the transaction joins work that can also run apart.
@@ -137,7 +142,7 @@ func (o *Options) patience() time.Duration {
 	if o.Hidden == JoinedPipeline || o.Merged > 0 && !o.sharesSlot {
 		return MergePatience
 	}
-	return max(MergePatience, maxLockWait-o.waited)
+	return max(MergePatience, maxLockWait-o.Waited)
 }
 
 // SizePolicy is the fate of a transaction that is too large for two-phase commit. With the zero value, it fails with ErrTooLarge.

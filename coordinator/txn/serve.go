@@ -103,6 +103,9 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 	if !p.leadLockedSlots(l, m.Slots) {
 		return Response{State: locktable.Lost}
 	}
+	if m.forWorkspace && node != "" {
+		p.origins.note(node, m.Slots...)
+	}
 	mayMint := m.forWorkspace && l.LockSlots(m.Slots) == nil
 	if len(m.Exec.Commands) > 0 {
 		a = p.prepareCommands(l, node, m)

@@ -11,7 +11,7 @@ import (
 //
 //	answer to KindApply or KindHint  revokedPrefix, term uvarint, the usual answer; or only the usual answer
 //	KindRead                         flags with flagRevoked, term uvarint, the rest of the request
-//	KindRecordInTerm                 a KindCommitRecord request, start 8, term 8
+//	KindRecordInTerm                 a KindCommitRecord request, receipts, their length 4, start 8, term 8
 
 // revokedPrefix is a zero in two bytes, with which no usual answer begins.
 var revokedPrefix = []byte{0x80, 0}
@@ -42,19 +42,28 @@ func ReadWithRevoked(request []byte, term uint64) []byte {
 	return append(binary.AppendUvarint(out, term), request[1:]...)
 }
 
-const recordTermBytes = 16
-
-// EncodeRecordInTerm returns a KindRecordInTerm request.
-func EncodeRecordInTerm(r *CommitRecord, start, term uint64) []byte {
-	b := AppendCommitRecord(make([]byte, 0, len(r.ID)+ApplySize(r.Cells)+recordTermBytes), r)
-	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, start), term)
+// RecordTrailer is what a KindRecordInTerm request says besides its record.
+type RecordTrailer struct {
+	Receipts    []byte // of delegated requests (package receipt); may be empty
+	Start, Term uint64
 }
 
-// CutRecordTerm splits a KindRecordInTerm request. All results are zero if it is too short.
-func CutRecordTerm(body []byte) (record []byte, start, term uint64) {
-	at := len(body) - recordTermBytes
-	if at < 0 {
-		return nil, 0, 0
+// fixedTrailerBytes is the size of a RecordTrailer without receipts.
+const fixedTrailerBytes = 4 + 8 + 8
+
+// EncodeRecordInTerm returns a KindRecordInTerm request.
+func EncodeRecordInTerm(r *CommitRecord, t RecordTrailer) []byte {
+	b := AppendCommitRecord(make([]byte, 0, len(r.ID)+ApplySize(r.Cells)+len(t.Receipts)+fixedTrailerBytes), r)
+	b = binary.LittleEndian.AppendUint32(append(b, t.Receipts...), uint32(len(t.Receipts)))
+	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, t.Start), t.Term)
+}
+
+// CutRecordTrailer splits a KindRecordInTerm request. The results alias body, and are zero if it is too short.
+func CutRecordTrailer(body []byte) (record []byte, t RecordTrailer) {
+	at := len(body) - fixedTrailerBytes
+	if at < 0 || uint64(binary.LittleEndian.Uint32(body[at:])) > uint64(at) {
+		return nil, t
 	}
-	return body[:at], binary.LittleEndian.Uint64(body[at:]), binary.LittleEndian.Uint64(body[at+8:])
+	end := at - int(binary.LittleEndian.Uint32(body[at:]))
+	return body[:end], RecordTrailer{body[end:at], binary.LittleEndian.Uint64(body[at+4:]), binary.LittleEndian.Uint64(body[at+12:])}
 }

@@ -39,10 +39,11 @@ func TestRecordInTerm(t *testing.T) {
 	}
 	key := Key{Slot: ring.Slot([]byte("k")), DB: 3, Key: []byte("k")}
 	record := &CommitRecord{ID: TxnID{1}, Cells: []KeyedCell{{Key: key, Cell: cell}}}
-	body := EncodeRecordInTerm(record, math.MaxUint64, 7)
-	plain, start, term := CutRecordTerm(body)
-	if !bytes.Equal(plain, AppendCommitRecord(nil, record)) || start != math.MaxUint64 || term != 7 {
-		t.Errorf("the record is %x, of start %d and term %d", plain, start, term)
+	sent := RecordTrailer{Receipts: []byte("receipts"), Start: math.MaxUint64, Term: 7}
+	body := EncodeRecordInTerm(record, sent)
+	plain, trailer := CutRecordTrailer(body)
+	if !bytes.Equal(plain, AppendCommitRecord(nil, record)) || !reflect.DeepEqual(trailer, sent) {
+		t.Errorf("the record is %x, with %+v", plain, trailer)
 	}
 	for kind, request := range map[uint8][]byte{
 		peer.KindRecordInTerm: body,
@@ -74,14 +75,14 @@ func TestRelayed(t *testing.T) {
 // The decoders of terms and of relayed requests survive any bytes.
 func FuzzDecodeTerms(f *testing.F) {
 	f.Add(revokedPrefix)
-	f.Add(EncodeRecordInTerm(new(CommitRecord), 1, 2))
+	f.Add(EncodeRecordInTerm(new(CommitRecord), RecordTrailer{Receipts: []byte{3}, Start: 1, Term: 2}))
 	f.Add(Relayed{From: "n1", Kind: peer.KindApply}.Encode())
 	f.Fuzz(func(t *testing.T, body []byte) {
 		if _, rest := CutRevoked(body); !bytes.HasSuffix(body, rest) {
 			t.Errorf("the usual answer is %x", rest)
 		}
-		if record, _, term := CutRecordTerm(body); !bytes.HasPrefix(body, record) || len(body) < recordTermBytes && term != 0 {
-			t.Errorf("the record is %x, of term %d", record, term)
+		if record, trailer := CutRecordTrailer(body); !bytes.HasPrefix(body, record) || len(body) < fixedTrailerBytes && trailer.Term != 0 {
+			t.Errorf("the record is %x, with %+v", record, trailer)
 		}
 		r, ok := DecodeRelayed(body)
 		if again, _ := DecodeRelayed(r.Encode()); ok && (again.From != r.From || again.Kind != r.Kind || !bytes.Equal(again.Body, r.Body)) {

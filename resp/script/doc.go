@@ -5,7 +5,7 @@
 // it ends. After a conflict the script runs again, so an effect that cannot be rolled back, such as
 // PUBLISH, never leaves the node before the commit.
 // The calls run over this node's replica, or the script runs at its slot's leader (ship.go). Short scripts share a
-// commit (transact.go).
+// commit (transact.go). The leader of a hot slot also commits them (delegate.go).
 //
 // Package scriptstore holds the scripts and function libraries of the cluster, and package scriptsync
 // stores and replicates them. The hooks elsewhere are resp/scripts.go, which gathers the scripts of a

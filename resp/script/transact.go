@@ -2,6 +2,7 @@ package script
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -60,23 +61,17 @@ func (s *Runner) RunBatch(c *dispatch.Caller, jobs []*Job) bool {
 
 func (s *Runner) transact(c *dispatch.Caller, jobs []*Job) error {
 	c.PublishCommand() // CLIENT LIST shows who waits, and who runs a script that takes long
-	o := txn.Options{Workspace: true, IfLarge: txn.Undivided}
-	o.Slots = make([]uint16, 0, len(jobs[0].slots)*len(jobs))
-	for _, j := range jobs {
-		o.Slots = append(o.Slots, j.slots...)
-		for _, arg := range j.Args[2:] {
-			o.MergeBytes += len(arg)
-		}
-	}
+	o := optionsFor(jobs)
 	if !s.MayMerge(jobs[0].name) {
 		o.MergeBytes = 0
 	}
-	if len(jobs) > 1 {
-		o.Merged = len(jobs)
-	} else {
+	if len(jobs) == 1 {
 		o.Busy = BusyPolicy(c, jobs[0].function != nil)
 	}
 	if c.Keys.Txn() == nil {
+		if err := s.delegate(c, jobs, &o); txn.MayHaveCommitted(err) {
+			return err
+		}
 		o.Ship, o.Fetch = s.placeJobs(c, jobs)
 		o.SendsCalls = o.Ship == nil && s.sendingCalls.has(jobs[0].name)
 	}
@@ -85,6 +80,17 @@ func (s *Runner) transact(c *dispatch.Caller, jobs []*Job) error {
 		c.Batch.Reset()
 		return s.runJobs(c, t, jobs)
 	})
+}
+
+func optionsFor(jobs []*Job) txn.Options {
+	o := txn.Options{Workspace: true, IfLarge: txn.Undivided, Slots: make([]uint16, 0, len(jobs[0].slots)*len(jobs))}
+	for _, j := range jobs {
+		o.Slots, o.MergeBytes = append(o.Slots, j.slots...), o.MergeBytes+sizeOf(j.Args[2:])
+	}
+	if len(jobs) > 1 {
+		o.Merged = len(jobs)
+	}
+	return o
 }
 
 // runJobs is one attempt at a client's jobs.
@@ -143,26 +149,29 @@ func (r *scriptRun) mayCallMerged(row *dispatch.Command) bool {
 
 // recentScripts is a set of scripts that forgets them.
 type recentScripts struct {
-	mu    sync.Mutex
-	names map[string]bool // SHA1s and names of functions
-	until time.Time       // when all are forgotten
+	mu      sync.Mutex
+	added   map[string]time.Time // by SHA1 or the name of a function
+	sweptAt time.Time
 }
 
-// add remembers a script for up to rememberFor.
+// add remembers a script for rememberFor.
 func (s *recentScripts) add(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.names == nil {
-		s.names, s.until = map[string]bool{}, time.Now().Add(rememberFor)
+	now := time.Now()
+	if now.Sub(s.sweptAt) > rememberFor {
+		maps.DeleteFunc(s.added, func(_ string, at time.Time) bool { return now.Sub(at) > rememberFor })
+		s.sweptAt = now
 	}
-	s.names[name] = true
+	if s.added == nil {
+		s.added = map[string]time.Time{}
+	}
+	s.added[name] = now
 }
 
 func (s *recentScripts) has(name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.names != nil && time.Now().After(s.until) {
-		s.names = nil
-	}
-	return s.names[name]
+	at, ok := s.added[name]
+	return ok && time.Since(at) <= rememberFor
 }

@@ -9,4 +9,5 @@ const (
 	VersionStartCompare Version = 9 // KindStartCompare
 	VersionTerms        Version = 9 // KindLeadership, KindRecordInTerm, KindRelayed, and the terms in locks, reads and the answers to copies
 	VersionLeaderClock  Version = 9 // wire.WithClock
+	VersionReceipts     Version = 9 // KindReceipt, and a KindDelegate request with a receipt
 )

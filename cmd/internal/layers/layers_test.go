@@ -76,8 +76,8 @@ var lines = [][]string{
 	{"resp/acl/login", "resp/lua/compiler", "resp/pubsub", "resp/tracking"},
 	{"resp/lua/syntax", "resp/lua/vm", "resp/output"},
 	{
-		"resp/broadcast", "resp/delegate", "resp/fidelity", "resp/lua/number", "resp/script/scriptstore", "resp/stats", "resp/tlsconn",
-		"resp/topology",
+		"resp/broadcast", "resp/delegate", "resp/fidelity", "resp/lua/number", "resp/script/scriptstore", "resp/stats",
+		"resp/tlsconn", "resp/topology",
 	},
 	{"resp/acl", "resp/hotkeys", "resp/rdbsync"},
 	{"resp/decode"},
@@ -108,7 +108,7 @@ var lines = [][]string{
 	{"coordinator/command"},
 	{
 		"coordinator/batcher", "coordinator/command/geo", "coordinator/command/hyperloglog", "coordinator/command/spec",
-		"coordinator/command/stream", "coordinator/leadership", "coordinator/txn/locktable", "coordinator/waitq",
+		"coordinator/command/stream", "coordinator/leadership", "coordinator/txn/locktable", "coordinator/txn/receipt", "coordinator/waitq",
 	},
 	{"coordinator/eviction/access"},
 	{"coordinator/eviction/maxdata"},
@@ -166,7 +166,7 @@ var outside = []string{"cmd/internal/blackbox", "cmd/internal/gray", "cmd/intern
 var pure = []string{
 	"coordinator/backup/policy", "cmd/internal/node/console/ringchart", "cmd/internal/node/status/report",
 	"coordinator/command/geo", "coordinator/command/hyperloglog", "storage/rdb", "coordinator/command/spec",
-	"coordinator/command/stream", "coordinator/leadership", "coordinator/plan", "coordinator/txn/locktable", "coordinator/waitq",
+	"coordinator/command/stream", "coordinator/leadership", "coordinator/plan", "coordinator/txn/locktable", "coordinator/txn/receipt", "coordinator/waitq",
 	"resp/acl", "resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "coordinator/command/proto", "resp/script/scriptstore",
 	"ring", "ring/clustertime", "ring/fencing", "ring/paxos", "storage/codec", "storage/listpos", "storage/rowkey", "storage/version",
 	"storage/version/hlc", "storage/version/sorted", "storage/version/vclock", "storage/version/zset",

@@ -52,7 +52,7 @@ func (n *Node) newServer() (*resp.Server, error) {
 		Bound:         n.bound, Renames: n.cfg.Renames, Dial: n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics, NotJoined: notJoined, KeyRate: n.workload.KeyRate,
 		Access: n.access, Redis70: func() bool { return n.cfg.Redis70 || n.settings.AnnouncesRedis70() },
 		PipelineOrder: config.PipelineOrders[n.cfg.PipelineOrder],
-		Standalone:    n.cfg.AddrMode == config.ModeStandalone, Delegate: delegate.Client{Router: n.coordinator.Router},
+		Standalone:    n.cfg.AddrMode == config.ModeStandalone, Delegate: delegate.Client{Router: n.coordinator.Router, Manager: n.coordinator.Manager},
 	})
 }
 

@@ -90,5 +90,6 @@ func (m *Collector) values(s *status.Record) []value {
 		now("relayed_links", float64(len(s.Links.Relays)), "Peers to which this node sends commands through another member."),
 		total("joined_pipelines", work.JoinedPipelines, "Pipelines of this node's clients that ran as one transaction, and so took locks."),
 		total("locked_reads", work.LockedReads, "Reads of several slots by this node's clients that took locks to see one moment."),
+		total("delegated_scripts", work.Delegated, "Scripts, or pipelines of scripts, of this node's clients that ran at the leader of a hot slot."),
 	}
 }
