@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/script"
+	"github.com/dynaring/dynaring/resp/script/untagged"
 	"github.com/dynaring/dynaring/resp/session"
 )
 
@@ -72,3 +73,6 @@ func (s *Server) RunShipped(g *txn.Guest, q route.Quorum, scripts []txn.Shipment
 	})
 	return cmp.Or(panicked, err)
 }
+
+// UntaggedQueues returns the queues without a hash tag whose scripts have lately been hot at this node.
+func (s *Server) UntaggedQueues() []untagged.Queue { return s.scripts.UntaggedQueues() }

@@ -54,7 +54,7 @@ func (o operator) Status(context.Context, *acl.User) (any, error) {
 }
 
 // Plan answers what it was asked for.
-func (o operator) Plan(_ context.Context, changes []gossip.Change) (any, error) {
+func (o operator) Plan(_ context.Context, changes []gossip.Change, _ *acl.User) (any, error) {
 	var asked []string
 	for _, c := range changes {
 		if c.Name == "n1" {

@@ -22,7 +22,7 @@ type Operator interface {
 	// Change changes the membership.
 	Change(context.Context, gossip.Change) error
 	// Plan is a dry run of one change, or of several joins, or of several leaves.
-	Plan(context.Context, []gossip.Change) (any, error)
+	Plan(context.Context, []gossip.Change, *acl.User) (any, error)
 	// ChangeSites begins or plans a change of sites, and says what will happen.
 	ChangeSites(sites.Change) (any, error)
 	// Init creates the cluster unless there is one already, and says which cluster there is.
@@ -150,7 +150,7 @@ func (a *Admin) dclusterPlan(c *dispatch.Caller, args [][]byte) any {
 		}
 		planned = append(planned, change)
 	}
-	return replyOrError(a.opts.Node.Plan(c.Context, planned))
+	return replyOrError(a.opts.Node.Plan(c.Context, planned, c.Session.User))
 }
 
 // splitChanges splits "JOIN a ZONE z JOIN b" before each JOIN, and "LEAVE a LEAVE b" before each LEAVE. These

@@ -8,6 +8,6 @@
 // commit (transact.go). The leader of a hot slot also commits them (delegate.go).
 //
 // Package scriptstore holds the scripts and function libraries of the cluster, and package scriptsync
-// stores and replicates them. The hooks elsewhere are resp/scripts.go, which gathers the scripts of a
+// stores and replicates them. Package untagged finds the queues that lack a hash tag. The hooks elsewhere are resp/scripts.go, which gathers the scripts of a
 // pipeline, and resp/transaction.go, which runs their commands.
 package script

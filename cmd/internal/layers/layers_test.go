@@ -76,7 +76,7 @@ var lines = [][]string{
 	{"resp/acl/login", "resp/lua/compiler", "resp/pubsub", "resp/tracking"},
 	{"resp/lua/syntax", "resp/lua/vm", "resp/output"},
 	{
-		"resp/broadcast", "resp/delegate", "resp/fidelity", "resp/lua/number", "resp/script/scriptstore", "resp/stats",
+		"resp/broadcast", "resp/delegate", "resp/fidelity", "resp/lua/number", "resp/script/scriptstore", "resp/script/untagged", "resp/stats",
 		"resp/tlsconn", "resp/topology",
 	},
 	{"resp/acl", "resp/hotkeys", "resp/rdbsync"},

@@ -124,8 +124,8 @@ func (c cluster) Init(ctx context.Context) (any, error) { return c.n.membership.
 func (c cluster) Change(ctx context.Context, change gossip.Change) error {
 	return c.n.membership.Change(ctx, change)
 }
-func (c cluster) Plan(ctx context.Context, changes []gossip.Change) (any, error) {
-	return c.n.membership.Plan(ctx, changes)
+func (c cluster) Plan(ctx context.Context, changes []gossip.Change, user *acl.User) (any, error) {
+	return c.n.membership.Plan(ctx, changes, user)
 }
 
 func (c cluster) SiteRing() *ring.Ring { return c.n.mesh.View().Ring }

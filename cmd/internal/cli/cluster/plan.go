@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/resp/script/untagged"
 	"github.com/dynaring/dynaring/storage/bytesize"
 )
 
@@ -210,6 +211,9 @@ func printPlan(w io.Writer, plan report.Record) error {
 	}
 	if full := fullDisks(plan); full != "" {
 		fmt.Fprintf(w, "WARNING: the disk would be full at %s. Make room first, or the change needs --force.\n", full)
+	}
+	for _, keys := range plan.Texts("untagged") {
+		fmt.Fprintf(w, "WARNING: a hot script on %s would have to call keys of other nodes, which makes it very slow. First %s.\n", keys, untagged.Cure)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -20,8 +21,8 @@ import (
 const maxPlannedJoins = 100
 
 // Plan estimates what one membership change, several joins or several leaves would move once the
-// current transfers are done, and what the disks would hold then.
-func (m *Manager) Plan(ctx context.Context, changes []gossip.Change) (any, error) {
+// current transfers are done, and what the disks would hold then. It names only keys that the user may read.
+func (m *Manager) Plan(ctx context.Context, changes []gossip.Change, user *acl.User) (any, error) {
 	f, err := m.forecast(ctx, changes)
 	if err != nil {
 		return nil, err
@@ -29,7 +30,16 @@ func (m *Manager) Plan(ctx context.Context, changes []gossip.Change) (any, error
 	if change := m.completeChange(changes[0]); change.Kind == ring.Stay || change.Rewind {
 		f.now = f.present // the current transfers will not be done
 	}
-	return f.describe(changes[0].Kind), nil
+	return append(f.describe(changes[0].Kind), "untagged", f.queuesSlowedDown(user)), nil
+}
+
+// queuesSlowedDown describes the queues without a hash tag, if the change ends that each node owns all keys.
+func (f *forecast) queuesSlowedDown(user *acl.User) []string {
+	if n := f.now.Config().N; len(f.now.Members()) > n || len(f.then.Members()) <= n {
+		return []string{}
+	}
+	_, all := status.UntaggedQueues(f.statuses, user)
+	return append([]string{}, all...)
 }
 
 // forecast is what a change would lead to.

@@ -51,6 +51,7 @@ func (r *Reporter) Cluster(ctx context.Context, user *acl.User) (any, error) {
 			s.Slow = append(s.Slow, m.Name)
 		}
 	}
+	s.Untagged, _ = UntaggedQueues(everyone, user)
 	s.Unscannable = r.describeUnscannable(v.Ring, s.Members)
 	return s.Reply(), nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/acl/userfile"
 	"github.com/dynaring/dynaring/resp/acl/users"
+	"github.com/dynaring/dynaring/resp/script/untagged"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/clustertime/clocksync"
 	"github.com/dynaring/dynaring/ring/mesh"
@@ -41,7 +42,8 @@ type Reporter struct {
 	Clock       *clocksync.Syncer
 	Users       *users.Table
 	UserFile    func() userfile.Problem
-	Logins      *login.Authenticator // nil: there is none yet
+	Logins      *login.Authenticator    // nil: there is none yet
+	Untagged    func() []untagged.Queue // nil: there is no server yet
 	Backups     *backup.Scheduler
 	Bound       *usage.Meter
 	Now         func() time.Time
@@ -87,6 +89,9 @@ func (r *Reporter) Local() Record {
 	if r.Logins != nil && r.Logins.Refresh().State.Learnt() {
 		_, admitted := r.Logins.Anonymous()
 		s.AsksPassword = new(!admitted)
+	}
+	if r.Untagged != nil {
+		s.Untagged = r.Untagged()
 	}
 	s.Unheard, s.SendsBeacons, s.Newcomers = r.Mesh.Gossip.Unheard(), true, r.Mesh.Gossip.Newcomers()
 	s.IgnoredWeight, s.IgnoredZone = r.Mesh.Gossip.IgnoredFlags()

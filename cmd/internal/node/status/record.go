@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/siblings"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/script/untagged"
 )
 
 // Record is one node's report of itself, its peers and its outstanding background work. It is the
@@ -103,6 +104,9 @@ type Record struct {
 
 	// Siblings are the keys that this node has seen get many siblings.
 	Siblings []siblings.Key `json:",omitempty"`
+
+	// Untagged are the queues without a hash tag whose scripts have lately been hot at this node.
+	Untagged []untagged.Queue `json:",omitempty"`
 
 	// Sites says, by name, what each other site may lack of this node's writes.
 	Sites map[string]sites.Backlog `json:",omitempty"`

@@ -5,18 +5,6 @@ import (
 	"strings"
 )
 
-// Notes describe what an operator should know, although all may be well.
-func (s Status) Notes() []string {
-	notes := append(s.tlsNotes(), s.siteNotes()...)
-	for _, name := range s.Slow {
-		notes = append(notes, name+" answers much more slowly than the others, so they lead its slots: unless it is meant to be far away, see its network and its CPU")
-	}
-	if s.Upgrade != "" {
-		notes = append(notes, s.Upgrade)
-	}
-	return notes
-}
-
 // tlsNotes describe a transition to or from TLS between nodes. They are no findings, because
 // operators wait for "All is well" between two nodes of that transition. After a day, it is a
 // [Task].

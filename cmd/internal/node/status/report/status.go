@@ -44,6 +44,9 @@ type Status struct {
 	CutLinks []CutLink `reply:"cut-links,omitzero"` // in the own site, sorted
 	Slow     []string  `reply:"slow,omitzero"`      // the members of the own site that lead no slot for being slow
 
+	// Untagged describes the keys of each hot script that keeps calling other nodes, in all sites.
+	Untagged []string `reply:"untagged,omitzero"`
+
 	// Connection holds the flags by which a suggested command reaches the cluster, each after a
 	// space, as in " -a 10.0.0.1:6379". The caller sets it.
 	Connection string
