@@ -78,7 +78,12 @@ func (o *scriptOrigins) isShared(slot uint16) bool {
 
 // AcceptsDelegated reports whether a request for scripts with so many keys gains by running here. One with a single key does
 // not if its origin has the slot to itself: it takes no turns, and needs no commit record there.
-func (m *Manager) AcceptsDelegated(d *Delegated, keys int) bool {
+//
+// The client's quorum q must also mean here what it does at the origin.
+func (m *Manager) AcceptsDelegated(d *Delegated, q route.Quorum, keys int) bool {
+	if r, w := m.resolveQuorum(q); r != d.R || w != d.W {
+		return false
+	}
 	m.origins.note(d.Origin, d.Slot)
 	return keys > 1 || m.origins.isShared(d.Slot)
 }
@@ -104,7 +109,8 @@ func noteSharedSlots(members []*member) {
 }
 
 // NewDelegated returns a request to the leader of the hottest of slots, for scripts with some quorums. It returns nil
-// if they should run here. They do for a client that reads only this node's replica, or waits for no other node.
+// if they should run here. They do for a client that reads only this node's replica, or has a W that a holder's recovery
+// would not keep. They also do if the request would have no spare holder, although a commit here could use one.
 func (m *Manager) NewDelegated(slots []uint16, q route.Quorum) *Delegated {
 	slot, heat := m.merger.heat.hottest(slots)
 	if heat == 0 {
@@ -117,14 +123,27 @@ func (m *Manager) NewDelegated(slots []uint16, q route.Quorum) *Delegated {
 	if err != nil || leader == "" || !m.canHelp(leader) {
 		return nil
 	}
-	members := len(m.router.Ring().Members())
-	need := m.router.WriteQuorum(q.W, members)
-	holders := m.chooseHolders(slot, leader, need) // one of them is a spare
-	if need < 2 || m.router.ReadQuorum(q.R, members) < 2 || 1+len(holders) < need {
+	r, w := m.resolveQuorum(q)
+	if _, usualW := m.resolveQuorum(route.Quorum{}); r < 2 || w < 2 || w != usualW {
+		return nil
+	}
+	holders := m.chooseHolders(slot, leader, int(w)) // one of them is a spare
+	if len(holders) < int(w) && (1+len(holders) < int(w) || 1+len(holders) < m.countReachable()) {
 		return nil
 	}
 	id := receipt.ID{Origin: m.router.Self(), Time: uint64(m.replica.Timestamp()), Nonce: rand.Uint64()}
-	return &Delegated{Request: receipt.Request{ID: id, Delegate: leader, Holders: holders}, Slot: slot}
+	return &Delegated{Request: receipt.Request{ID: id, Delegate: leader, Holders: holders, R: r, W: w}, Slot: slot}
+}
+
+// resolveQuorum applies this node's defaults.
+func (p *Participant) resolveQuorum(q route.Quorum) (r, w uint8) {
+	members := len(p.router.Ring().Members())
+	return uint8(p.router.ReadQuorum(q.R, members)), uint8(p.router.WriteQuorum(q.W, members))
+}
+
+func (m *Manager) countReachable() int {
+	names := m.router.Ring().Names()
+	return m.router.CountReachable(len(names), names)
 }
 
 // canHelp reports whether a member can be a delegate or a holder.

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/receipt"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/outlier"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version/hlc"
@@ -20,10 +21,11 @@ import (
 // This file connects a participant to package receipt (invariant: exactly-once scripts).
 //
 //	KindReceipt  a [receipt.Request]
-//	answer       verdict 1, the outcome
+//	answer       of a holder: verdict 1, the outcome; of the delegate: nothing, once the request is over there
 
-// receipts is a node's part as a holder.
+// receipts is a node's part as a holder, and as a delegate.
 type receipts struct {
+	running    quorum.InFlight    // the requests that were delegated to this node
 	recoveries singleflight.Group // by transaction: all origins of a merged commit ask at once
 
 	mu     sync.Mutex
@@ -109,22 +111,52 @@ func (p *Participant) ServePlainRecord(body []byte, sent hlc.Timestamp, from rou
 	p.replica.Serve(peer.KindCommitRecord, body, sent, from)
 }
 
-// ServeReceipt answers a peer.KindReceipt request. It may wait for a recovery.
-func (p *Participant) ServeReceipt(body []byte) []byte {
+// BeginDelegated registers a request that this node runs as a delegate. The caller ends it before it answers.
+func (p *Participant) BeginDelegated() *quorum.Generation { return p.receipts.running.Begin() }
+
+// ServeReceipt answers a peer.KindReceipt request. It may wait for a commit or a recovery.
+func (p *Participant) ServeReceipt(ctx context.Context, body []byte) []byte {
 	d := codec.Read(body)
 	r := receipt.ReadRequest(&d)
 	if !d.Done() {
+		return nil
+	}
+	if r.Delegate == p.router.Self() {
+		ctx, cancel := context.WithTimeout(ctx, recoverTimeout)
+		defer cancel()
+		_ = p.receipts.running.Drain(ctx) // safety does not depend on it
 		return nil
 	}
 	found := p.findReceipt(&r)
 	return append([]byte{byte(found.Verdict)}, found.Outcome...)
 }
 
+// AwaitDelegate reports whether a request's delegate has failed, or has finished it. Until then the holders should not be
+// asked: one of them might refuse a record that another has stored without an answer, which would leave all scripts of that
+// commit in doubt, also those of the delegate's own clients.
+func (p *Participant) AwaitDelegate(ctx context.Context, r *receipt.Request) bool {
+	switch s := p.router.Status(r.Delegate); {
+	case s.Contact == route.Gone || s.Service == outlier.Resigned:
+		return true
+	case !s.IsReachable():
+		return p.Leadership.IsAbsent(r.Delegate)
+	}
+	return quorum.Gather(ctx, quorum.Round[receipt.Finding]{
+		Nodes: []string{r.Delegate}, Up: p.isUnsuspected,
+		Ask: func(_ int, done func(receipt.Finding, error)) { p.askAbout(r, r.Delegate, done) },
+	}) > 0
+}
+
+func (p *Participant) isUnsuspected(node string) bool { return !p.router.Status(node).IsSuspected() }
+
 // findReceipt fences a request here. If the request has committed, its writes are stored when findReceipt returns.
 func (p *Participant) findReceipt(r *receipt.Request) receipt.Finding {
 	found := p.receipts.fence(r)
 	if found.Verdict != receipt.Committed {
 		return found
+	}
+	if _, w := p.resolveQuorum(route.Quorum{}); w < r.W { // a recovery here would store too few copies
+		return receipt.Finding{Verdict: receipt.Unknown}
 	}
 	_, err, _ := p.receipts.recoveries.Do(string(found.Txn[:]), func() (any, error) {
 		return nil, p.recoverRecord(context.Background(), found.Txn)
@@ -142,9 +174,8 @@ func (p *Participant) AskHolders(ctx context.Context, r *receipt.Request) (found
 		nodes[i] = p.router.PeerName(h.Name)
 	}
 	quorum.Gather(ctx, quorum.Round[receipt.Finding]{
-		Nodes: nodes, Deadline: time.Now().Add(recoverTimeout),
-		Up:  func(node string) bool { return !p.router.Status(node).IsSuspected() },
-		Ask: func(i int, done func(receipt.Finding, error)) { p.askHolder(nodes[i], r, done) },
+		Nodes: nodes, Deadline: time.Now().Add(recoverTimeout), Up: p.isUnsuspected,
+		Ask: func(i int, done func(receipt.Finding, error)) { p.askAbout(r, nodes[i], done) },
 		Answer: func(_ int, answer receipt.Finding, err error) bool {
 			if err == nil && answer.Verdict == receipt.Fenced {
 				fenced++
@@ -159,7 +190,7 @@ func (p *Participant) AskHolders(ctx context.Context, r *receipt.Request) (found
 	return found
 }
 
-func (p *Participant) askHolder(node string, r *receipt.Request, done func(receipt.Finding, error)) {
+func (p *Participant) askAbout(r *receipt.Request, node string, done func(receipt.Finding, error)) {
 	if node == "" {
 		p.spawn(func() { done(p.findReceipt(r), nil) })
 		return

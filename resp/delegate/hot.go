@@ -55,25 +55,36 @@ func takeAnswer(d *txn.Delegated, r peer.Reply) error {
 // resolveInDoubt asks the holders of a request until they can tell, for as long as a hiccup may last. The delegate's answer
 // may come all the same, because the fault may have been this node's.
 func (c Client) resolveInDoubt(ctx context.Context, d *txn.Delegated, answer <-chan peer.Reply) error {
-	for began := time.Now(); ctx.Err() == nil; {
+	for began, mayAsk := time.Now(), false; ctx.Err() == nil; time.Sleep(route.PollInterval) {
 		isLast := time.Since(began) >= peer.MaxHiccup
-		switch found := c.Manager.AskHolders(ctx, &d.Request); found.Verdict {
-		case receipt.Committed:
-			d.Outcome = found.Outcome
-			return nil
-		case receipt.Fenced:
-			return txn.ErrRetry
+		mayAsk = mayAsk || isLast || c.Manager.AwaitDelegate(ctx, &d.Request)
+		err := takeLateAnswer(d, answer)
+		if err == txn.ErrUncertain && mayAsk {
+			err = c.askHolders(ctx, d)
 		}
-		select {
-		case r := <-answer:
-			if err := takeAnswer(d, r); err != txn.ErrUncertain {
-				return err
-			}
-		case <-time.After(route.PollInterval):
+		if err != txn.ErrUncertain || isLast {
+			return err
 		}
-		if isLast {
-			break
-		}
+	}
+	return txn.ErrUncertain
+}
+
+func takeLateAnswer(d *txn.Delegated, answer <-chan peer.Reply) error {
+	select {
+	case r := <-answer:
+		return takeAnswer(d, r)
+	default:
+		return txn.ErrUncertain
+	}
+}
+
+func (c Client) askHolders(ctx context.Context, d *txn.Delegated) error {
+	switch found := c.Manager.AskHolders(ctx, &d.Request); found.Verdict {
+	case receipt.Committed:
+		d.Outcome = found.Outcome
+		return nil
+	case receipt.Fenced:
+		return txn.ErrRetry
 	}
 	return txn.ErrUncertain
 }

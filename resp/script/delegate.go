@@ -54,7 +54,9 @@ func (s *Runner) delegate(c *dispatch.Caller, jobs []*Job, o *txn.Options) error
 		return errUnfit
 	}
 	began := time.Now()
+	jobs[0].running.setWrote(true) // SCRIPT KILL cannot stop it there
 	err := s.Delegate.CallHot(c.Context, req)
+	jobs[0].running.setWrote(false)
 	switch o.Waited = time.Since(began); err {
 	case nil:
 		s.Delegate.Manager.NoteOutcome(req.Hot, jobs[0].slots)
@@ -112,6 +114,7 @@ func (s *Runner) collectAll(jobs []*Job, outcome []byte) error {
 
 // RunDelegated runs and commits the scripts of a hot slot for another node. c is a client without a connection.
 func (s *Runner) RunDelegated(c *dispatch.Caller, req *delegate.Request, scripts []dispatch.Invocation) *delegate.Response {
+	defer s.Delegate.Manager.BeginDelegated().End()
 	jobs := make([]*Job, len(scripts))
 	for i, script := range scripts {
 		if script.Command.IsScript {
@@ -132,7 +135,7 @@ func (s *Runner) RunDelegated(c *dispatch.Caller, req *delegate.Request, scripts
 
 func (s *Runner) commitDelegated(c *dispatch.Caller, jobs []*Job, d *txn.Delegated) error {
 	o := optionsFor(jobs)
-	if !s.Delegate.Manager.AcceptsDelegated(d, len(o.Slots)) {
+	if !s.Delegate.Manager.AcceptsDelegated(d, c.Session.Quorum, len(o.Slots)) {
 		return errUnfit
 	}
 	o.Delegated, o.Fetch = d, foreignKeys(c, jobs...)

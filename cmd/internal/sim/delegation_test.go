@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
@@ -32,6 +34,7 @@ type hotList struct {
 	key     string
 	names   *strings.Replacer // gives LEADER, SECOND and THIRD their names
 	origins []string
+	leader  string // has clients too, unless it is ""
 
 	mu        sync.Mutex
 	positions map[string]string // by element
@@ -51,13 +54,15 @@ func newHotList(s *siteRun, key string) *hotList {
 func (l *hotList) appendUntil(over *atomic.Bool) {
 	var clients sync.WaitGroup
 	defer clients.Wait()
-	for n := range hotListClients * len(l.origins) {
+	nodes := allBut(append([]string{l.leader}, l.origins...), "")
+	for n := range hotListClients * len(nodes) {
 		clients.Go(func() {
-			client := l.newClient(l.origins[n%len(l.origins)])
+			client := l.newClient(nodes[n%len(nodes)])
 			defer client.Close()
 			for i := 0; !over.Load(); i++ {
 				element := fmt.Sprint(n, ".", i)
-				position, err := client.Do("EVAL", appendScripts[i%len(appendScripts)], "1", l.key, element)
+				script := appendScripts[i%len(appendScripts)] + " -- " + l.key // an earlier list's may have been handed back
+				position, err := client.Do("EVAL", script, "1", l.key, element)
 				if l.note(element, position, err); err != nil {
 					return
 				}
@@ -127,16 +132,18 @@ func (l *hotList) check(mayFail bool) {
 // A script that runs at the leader of a hot slot runs exactly once. It does not fail for what happens to that leader.
 func TestHotScriptsRunOnce(t *testing.T) {
 	faults := []struct {
-		name, lines string
-		mayFail     bool // the fault is that of a client's own node, or there are two
+		name, lines  string
+		mayFail      bool // the fault is that of a client's own node, or there are two
+		leaderServes bool
 	}{
 		{name: "kill", lines: "crash LEADER stays=50; 1s; start LEADER"},
 		{name: "stop", lines: "stop LEADER; 1s; start LEADER"},
 		{name: "pause", lines: "freeze LEADER; 2s; thaw LEADER"},
 		{name: "slow-disk", lines: "disk LEADER slow 1s; 3s; disk LEADER slow 1ms"},
-		{name: "resets", lines: "reset LEADER SECOND; 40ms; reset LEADER THIRD; 100ms"},
-		{name: "link", lines: "cut LEADER|SECOND; 2s; heal"},
-		{name: "answers-lost", lines: "cut-one-way LEADER SECOND; 2s; heal"},
+		{name: "resets", lines: "reset LEADER SECOND; 150ms; reset LEADER SECOND; 100ms", leaderServes: true},
+		{name: "link", lines: "cut LEADER|SECOND; 2s; heal", leaderServes: true},
+		{name: "answers-lost", lines: "cut-one-way LEADER SECOND; 2s; heal", leaderServes: true},
+		{name: "requests-lost", lines: "cut-one-way SECOND LEADER; 2s; heal", leaderServes: true},
 		{name: "holder-paused", lines: "freeze SECOND; 1500ms; thaw SECOND", mayFail: true},
 		{name: "holder-restarts", lines: "freeze LEADER; crash SECOND stays=50; start SECOND; 2s; thaw LEADER", mayFail: true},
 	}
@@ -154,6 +161,9 @@ func TestHotScriptsRunOnce(t *testing.T) {
 							s.awaitAllWell()
 							s.slowAll(hotSync, hotDelay)
 							l := newHotList(s, fmt.Sprintf("{%d}list", trial))
+							if fault.leaderServes {
+								l.leader = l.names.Replace("LEADER")
+							}
 							l.runBeside(fault.lines, rng)
 							l.check(fault.mayFail)
 						}
@@ -229,6 +239,35 @@ func TestDelegatedScriptsBehaveAsOthers(t *testing.T) {
 		for command, want := range map[string]string{"INFO commandstats": "cmdstat_publish:calls=1,", "ACL LOG": "del"} {
 			if reply := s.do(origin, command); !strings.Contains(reply, want) {
 				s.t.Errorf("%s at the client's node lacks %q: %s", command, want, reply)
+			}
+		}
+	})
+}
+
+// A leader with smaller quorums of its own must not apply them to another node's client, and a client's larger W is more than
+// a holder's recovery would keep.
+func TestOtherQuorumsAreNotDelegated(t *testing.T) {
+	testenv.Medium(t)
+	o := Options{Configure: func(name string, cfg *config.Config) {
+		if name == "eu1" {
+			cfg.R, cfg.W = 1, 1
+		}
+	}}
+	inSiteWith(t, 3, o, func(s *siteRun) {
+		succeed(s.t, s.AwaitSettled())
+		s.slowAll(hotSync, hotDelay)
+		for _, c := range []struct {
+			leader, quorum string
+			isDelegated    bool
+		}{{"eu3", "W 2", true}, {"eu3", "W 3", false}, {"eu3", "R 1 W 2", false}, {"eu1", "W 2", false}} {
+			key := s.ledBy(c.leader, 1)[0]
+			s.makeHot("eu2", key)
+			before, client := s.total("delegated_scripts", "eu2"), s.newClient("eu2")
+			replies, err := client.Pipeline(strings.Fields("DQUORUM "+c.quorum), []string{"EVAL", appendScripts[0], "2", key, key, c.quorum})
+			client.Close()
+			succeed(s.t, errors.Join(err, firstError(replies)))
+			if got := s.total("delegated_scripts", "eu2") > before; got != c.isDelegated {
+				s.t.Errorf("%+v: the script was delegated: %v", c, got)
 			}
 		}
 	})

@@ -52,21 +52,22 @@ func readHolders(d *codec.Reader) []Holder {
 
 // Request is what all nodes know of a delegated request.
 //
-//	ID, delegate as bytes, n, n × holder
+//	ID, delegate as bytes, n, n × holder, R 1, W 1
 type Request struct {
 	ID
 	Delegate string
 	Holders  []Holder
+	R, W     uint8 // as the origin resolves them: another node may have other defaults
 }
 
 // Append appends the encoding of r.
 func (r *Request) Append(dst []byte) []byte {
-	return appendHolders(codec.AppendBytes(r.ID.append(dst), r.Delegate), r.Holders)
+	return append(appendHolders(codec.AppendBytes(r.ID.append(dst), r.Delegate), r.Holders), r.R, r.W)
 }
 
 // ReadRequest reads what Append has encoded.
 func ReadRequest(d *codec.Reader) Request {
-	return Request{ID: readID(d), Delegate: string(d.Bytes()), Holders: readHolders(d)}
+	return Request{ID: readID(d), Delegate: string(d.Bytes()), Holders: readHolders(d), R: d.Byte(), W: d.Byte()}
 }
 
 // Bundle is the receipts of one commit record. The zero Bundle is empty.
