@@ -89,12 +89,12 @@ func (m *Manager) AcceptsDelegated(d *Delegated, q route.Quorum, keys int) bool 
 }
 
 // noteContention is called when scripts queue for one of their slots, behind some others at this node.
-func (t *Txn) noteContention(slots []uint16, others int32, wasLocked bool) {
-	severalKeys := len(t.opts.Slots) > 1
-	if d := t.opts.Delegated; d != nil {
+func (m *member) noteContention(others int32, wasLocked bool) {
+	severalKeys := m.keys > 1
+	if d := m.t.opts.Delegated; d != nil {
 		d.HadCompany = others >= crowdAtLeader || severalKeys && others > 0
 	} else if others >= crowdAtOrigin || severalKeys && (others > 0 || wasLocked) {
-		t.cluster.Merger().heat.add(1, slots...)
+		m.t.cluster.Merger().heat.add(1, m.slots...)
 	}
 }
 
@@ -103,7 +103,7 @@ func (t *Txn) noteContention(slots []uint16, others int32, wasLocked bool) {
 func noteSharedSlots(members []*member) {
 	scripts := make(map[uint16]int32, len(members))
 	for _, m := range members {
-		m.t.noteContention(m.slots, scripts[m.slots[0]], false)
+		m.noteContention(scripts[m.slots[0]], false)
 		scripts[m.slots[0]]++
 	}
 }

@@ -272,3 +272,17 @@ func TestOtherQuorumsAreNotDelegated(t *testing.T) {
 		}
 	})
 }
+
+// A queue's workers often have one connection each. Their scripts then never meet at a node, but only at the slot's lock.
+func TestOneClientAtEachNodeMakesASlotHot(t *testing.T) {
+	testenv.Medium(t)
+	inSite(t, 3, nil, func(s *siteRun) {
+		succeed(s.t, s.AwaitSettled())
+		s.slowAll(hotSync, hotDelay)
+		var scripts atomic.Int64
+		s.runHotClients(3, []string{"EVAL redis.call('incr',KEYS[1])redis.call('incr',KEYS[2]) 2 {q}a {q}b"}, func() bool { return scripts.Add(1) < 90 })
+		if delegated := s.total("delegated_scripts", s.Names()...); delegated < 15 {
+			s.t.Errorf("%d of %d scripts were delegated", delegated, scripts.Load())
+		}
+	})
+}
