@@ -54,9 +54,7 @@ func (s *Runner) delegate(c *dispatch.Caller, jobs []*Job, o *txn.Options) error
 		return errUnfit
 	}
 	began := time.Now()
-	jobs[0].running.setWrote(true) // SCRIPT KILL cannot stop it there
 	err := s.Delegate.CallHot(c.Context, req)
-	jobs[0].running.setWrote(false)
 	switch o.Waited = time.Since(began); err {
 	case nil:
 		s.Delegate.Manager.NoteOutcome(req.Hot, jobs[0].slots)

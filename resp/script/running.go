@@ -40,12 +40,17 @@ type running struct {
 	args            [][]byte // the client's command
 	began, deadline time.Time
 	wrote, killed   atomic.Bool
+	// activeSince is when it last began to run, as the time since began; waiting: it waits for its locks, a delegate or its commit.
+	activeSince atomic.Int64
 }
+
+const waiting = -1
 
 // register records that a program runs, until unregister.
 func (s *Runner) register(p *program, args [][]byte) *running {
 	now := time.Now()
 	r := &running{program: p, args: args, began: now, deadline: now.Add(s.Timeout)}
+	r.setActive(false)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.running[r] = true
@@ -62,6 +67,22 @@ func (r *running) setWrote(wrote bool) {
 	if r != nil {
 		r.wrote.Store(wrote)
 	}
+}
+
+func (r *running) setActive(isActive bool) {
+	switch {
+	case r == nil:
+	case isActive:
+		r.activeSince.Store(int64(time.Since(r.began)))
+	default:
+		r.activeSince.Store(waiting)
+	}
+}
+
+// isBusy reports whether the program has run for a threshold. A script that only waits behind a busy one must not be killed with it.
+func (r *running) isBusy(threshold time.Duration) bool {
+	since := r.activeSince.Load()
+	return since != waiting && time.Since(r.began)-time.Duration(since) >= threshold
 }
 
 // check returns why the program has to end, or nil.
@@ -96,10 +117,9 @@ func (s *Runner) kill(functions bool, wanted time.Duration, busy time.Duration) 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for r := range s.running {
-		age := time.Since(r.began)
 		switch isFunction := r.function != nil; {
-		case age < wanted:
-		case age < busy:
+		case time.Since(r.began) < wanted:
+		case !r.isBusy(busy):
 			what = max(what, notBusyYet)
 		case isFunction != functions:
 			what = max(what, otherKindBusy)
