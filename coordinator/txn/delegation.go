@@ -141,9 +141,9 @@ func (p *Participant) resolveQuorum(q route.Quorum) (r, w uint8) {
 	return uint8(p.router.ReadQuorum(q.R, members)), uint8(p.router.WriteQuorum(q.W, members))
 }
 
-func (m *Manager) countReachable() int {
-	names := m.router.Ring().Names()
-	return m.router.CountReachable(len(names), names)
+func (p *Participant) countReachable() int {
+	names := p.router.Ring().Names()
+	return p.router.CountReachable(len(names), names)
 }
 
 // canHelp reports whether a member can be a delegate or a holder.

@@ -136,9 +136,9 @@ func (p *Participant) ServeReceipt(ctx context.Context, body []byte) []byte {
 // commit in doubt, also those of the delegate's own clients.
 func (p *Participant) AwaitDelegate(ctx context.Context, r *receipt.Request) bool {
 	switch s := p.router.Status(r.Delegate); {
-	case s.Contact == route.Gone || s.Service == outlier.Resigned:
+	case s.Service == outlier.Resigned, s.Contact == route.Gone && p.countReachable() == 1: // there is no witness
 		return true
-	case !s.IsReachable():
+	case !s.IsReachable(): // a reset connection looks like the end of a process
 		return p.Leadership.IsAbsent(r.Delegate)
 	}
 	return quorum.Gather(ctx, quorum.Round[receipt.Finding]{
