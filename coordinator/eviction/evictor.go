@@ -77,6 +77,8 @@ type Evictor struct {
 	last   atomic.Pointer[outcome]     // nil: the node is within the bound
 	probed atomic.Pointer[probeResult] // nil: there has been no probe
 
+	heardFromDown atomic.Pointer[time.Time] // see NoteRequest
+
 	// Only Run uses these.
 	settings *maxdata.Settings // that sweep follows
 	sweep    *sweep

@@ -28,16 +28,29 @@ const (
 
 // probeResult is what the latest probe has found. It is never changed.
 type probeResult struct {
-	at    time.Time
-	stale bool
-	down  []string // the nodes that it could not ask
+	at     time.Time
+	stale  bool
+	failed bool     // some keys had no quorum
+	down   []string // the nodes that it could not ask
 }
 
 // NeedsProbe reports whether it is unknown if the replica has missed deletes: there has been no
 // probe lately, or a node has become reachable since. Only a node over the bound runs probes.
 func (e *Evictor) NeedsProbe() bool {
 	last := e.probed.Load()
-	return last == nil || time.Since(last.at) >= probeLifetime || slices.ContainsFunc(last.down, e.opts.Up)
+	if last == nil || time.Since(last.at) >= probeLifetime || slices.ContainsFunc(last.down, e.opts.Up) {
+		return true
+	}
+	heard := e.heardFromDown.Load()
+	return last.failed && heard != nil && time.Since(*heard) < probeInterval
+}
+
+// NoteRequest is called when a node asks for this one's usage. After an outage, a peer can connect before this node does. A
+// probe that has failed without that peer is about to succeed, and must not have the peer refuse writes meanwhile.
+func (e *Evictor) NoteRequest(from string) {
+	if last := e.probed.Load(); last != nil && last.failed && slices.Contains(last.down, from) {
+		e.heardFromDown.Store(new(time.Now()))
+	}
 }
 
 // probeIsDue reports whether a node that is over the bound has to probe its replica now.
@@ -69,7 +82,7 @@ func (e *Evictor) probeReplica(ctx context.Context, s *maxdata.Settings) error {
 		return fmt.Errorf("cannot read the keys: %w", err)
 	}
 	// A key without a quorum is left out: the keys of other slots may still be evicted.
-	_ = e.repairKeys(ctx, b.victims)
+	result.failed = e.repairKeys(ctx, b.victims) != nil
 	freed := int64(0)
 	for _, v := range b.victims {
 		if cell, err := e.opts.Replica.GetShallow(v.key); err == nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/ring/gossip/memnet"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -517,6 +518,17 @@ func TestCollectionsAreEvictedWhileANodeIsDown(t *testing.T) {
 func TestReturningNodeIsNotFullOfDeletedKeys(t *testing.T) {
 	t.Run("restart", func(t *testing.T) {
 		testReturnAfterDeletes(t, func(c *Cluster) error { return c.Stop("n3") }, func(c *Cluster) error { return c.Start("n3") })
+	})
+	t.Run("the others connect first", func(t *testing.T) {
+		testReturnAfterDeletes(t, func(c *Cluster) error { return c.Stop("n3") }, func(c *Cluster) error {
+			setDials := func(d memnet.Defect) {
+				c.Net.SetDefect("n3", "n1", d)
+				c.Net.SetDefect("n3", "n2", d)
+			}
+			setDials(memnet.Defect{Dials: true})
+			time.AfterFunc(2*time.Second, func() { setDials(memnet.Defect{}) })
+			return c.Start("n3")
+		})
 	})
 	t.Run("partition", func(t *testing.T) {
 		testReturnAfterDeletes(t, func(c *Cluster) error { return c.Fault("cut n1 n2|n3") }, func(c *Cluster) error { return c.Fault("heal") })

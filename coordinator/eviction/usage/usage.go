@@ -35,6 +35,8 @@ type Poller struct {
 	*Meter
 	// WakeEvictor is called when a poll finds this node over the bound. It must not block.
 	WakeEvictor func()
+	// NoteRequest is called before a member's poll is answered. It must not block.
+	NoteRequest func(from string)
 	Logger      *slog.Logger
 
 	reports map[string]report // the latest of each member that is up; only Run uses it
@@ -158,7 +160,10 @@ func (p *Poller) Announcement() []byte {
 }
 
 // Serve answers another node's poll. It does not block.
-func (p *Poller) Serve(req *peer.Request) { req.Reply(p.pollSelf().encode()) }
+func (p *Poller) Serve(req *peer.Request) {
+	p.NoteRequest(req.From.Name)
+	req.Reply(p.pollSelf().encode())
+}
 
 // A report is its bytes, these flags, its process and its serial, each as a varint.
 const (
