@@ -165,6 +165,9 @@ func (c *Collection) countField(f *Field, by int32, begin hlc.Timestamp) {
 		if k.fields--; begin == 0 || f.visibleIn(begin) {
 			k.visible--
 			k.metadata -= f.isStreamMetadata()
+			if k.visible == 0 && begin > 0 {
+				k.latest = min(k.latest, begin-1) // or the hidden fields would make the key exist
+			}
 		}
 		if expiry := f.expiry(begin); expiry != 0 {
 			k.countExpiry(expiry, -1)

@@ -12,7 +12,7 @@ type kindCount struct {
 	fields         int32
 	visible        int32         // in the generation of Collection.begin
 	metadata       int32         // of the visible fields, those of a stream that are not entries
-	oldest, latest hlc.Timestamp // of their versions
+	oldest, latest hlc.Timestamp // of their versions; in a head, only bounds of them
 
 	expiring *expiryCount // of the visible fields of a hash, those that expire; nil: none
 }

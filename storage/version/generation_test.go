@@ -22,6 +22,7 @@ type expiring struct {
 	replicas []*expiringCopy
 	network  []*Cell
 	now      int64
+	removes  bool                 // whether single fields are removed too
 	written  map[vclock.Dot]int64 // when
 	log      []string
 }
@@ -74,6 +75,8 @@ func (m *expiring) take(r *expiringCopy, c *Cell) {
 func (m *expiring) step(end func() int64) {
 	r := m.replicas[m.choose(len(m.replicas))]
 	switch dice := m.choose(10); {
+	case dice < 2 && m.removes:
+		m.edit(r, Edit{Changes: []FieldChange{{Name: []byte{"abc"[m.choose(3)]}}}})
 	case dice < 4:
 		m.edit(r, Edit{Changes: []FieldChange{{Name: []byte{"abc"[m.choose(3)]}, Value: []byte("x")}}})
 	case dice < 5:
@@ -350,12 +353,47 @@ func FuzzGeneration(f *testing.F) {
 	})
 }
 
+// A split collection that has expired, and was then refilled and emptied, does not exist, although its
+// head still has the timestamp of the removed field.
+func TestEmptiedGenerationHasEnded(t *testing.T) {
+	for _, fieldsExpire := range []bool{false, true} {
+		var whole *Cell
+		var stored splitCell
+		edit := func(now int64, e Edit) {
+			e.Kind = Hash
+			next, delta, _, err := whole.Edit(Mint{Actor: actorOf(0), Time: hlc.TimestampAt(now), Now: now}, e)
+			if err != nil {
+				t.Fatal(err)
+			}
+			whole = next
+			stored.merge(delta.Cell())
+		}
+		large := bytes.Repeat([]byte("x"), maxFullStateBytes) // so that the edits travel as deltas
+		refill := FieldChange{Name: []byte("new"), Value: []byte("x")}
+		if fieldsExpire {
+			refill.Expiry = farAway
+		}
+		edit(1, Edit{Changes: []FieldChange{{Name: []byte("old"), Value: large}}, Expires: true, Expiry: lastEnd})
+		edit(lastEnd+1, Edit{Changes: []FieldChange{refill}})
+		edit(lastEnd+2, Edit{Changes: []FieldChange{{Name: refill.Name}}})
+		if !stored.head.IsHead() {
+			t.Fatal("the expired field is gone, so nothing is tested")
+		}
+		for form, c := range map[string]*Cell{"whole cell": whole, "head": stored.head, "summary": stored.head.Summarize().Cell()} {
+			if _, exists := c.Winner(lastEnd + 3); exists || c.End() > lastEnd+3 || c.KeyEnd() > lastEnd+3 {
+				t.Errorf("the %s exists: %t, and ends at %d", form, exists, c.End())
+			}
+		}
+	}
+}
+
 // A split collection expires as a whole one does.
 func TestSplitCollectionsExpire(t *testing.T) {
 	testenv.Medium(t)
 	random := rand.New(rand.NewPCG(3, 4))
-	for range 600 {
+	for i := range 1200 {
 		m := newExpiring(random.IntN)
+		m.removes = i%2 == 1
 		m.before()
 		m.after(func() {})
 		var whole *Cell
@@ -372,6 +410,9 @@ func TestSplitCollectionsExpire(t *testing.T) {
 			v, ok := whole.View(now)
 			if h, exists := stored.head.View(now); !stored.head.VisibleCountUnknown(now) && (ok != exists || ok && h.Len() != v.Len()) {
 				t.Fatalf("%s\nat %d there are %d fields, %v, and not %d, %v: %+v", strings.Join(m.log, "\n"), now, h.Len(), exists, v.Len(), ok, stored.head.Collection)
+			}
+			if _, exists := stored.head.Winner(now); !stored.head.VisibleCountUnknown(now) && exists != ok {
+				t.Fatalf("%s\nat %d the key exists: %t, and has fields: %t", strings.Join(m.log, "\n"), now, exists, ok)
 			}
 		}
 	}
