@@ -41,12 +41,26 @@ func (c *Cell) Increment(m Mint, by int64) (next *Cell, delta Mergeable, number 
 	} else if s.Version.Expiry != 0 {
 		own.Expiry, own.Renewed = s.Version.Expiry, s.Version.Time
 	}
-	if made.cell != nil {
+	switch earlier := c.earlierContributions(m.Actor); {
+	case made.cell != nil:
 		delta = made.withContribution(own)
-	} else {
+	case len(earlier) > 0:
+		delta = Mergeable{NewCell(nil, append(earlier, own))}
+	default:
 		delta = Mergeable{newIncrement(own)}
 	}
 	return was.Apply(delta), delta, number + by, nil
+}
+
+// earlierContributions returns those of an actor's other incarnations. They may have uncertain increments that no other
+// node holds. A number that counts those must bring them to its quorum, or the next leader gives it out again.
+func (c *Cell) earlierContributions(a vclock.Actor) (earlier []Contribution) {
+	for _, t := range c.Contributions {
+		if t.Actor.ID == a.ID && t.Actor != a {
+			earlier = append(earlier, t)
+		}
+	}
+	return earlier
 }
 
 // baseOfIncrement returns the version that has to be written before an increment of s, if any.
