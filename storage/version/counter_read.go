@@ -3,6 +3,7 @@ package version
 import (
 	"slices"
 
+	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
@@ -83,13 +84,17 @@ func (c *Cell) IncrementCount(a vclock.Actor) uint64 {
 }
 
 // Outlives reports whether c has increments that the version in write has not seen, and that would
-// come back when that version expires.
+// come back when that version expires. Increments that may have come after the write, and overtaken it, do not count:
+// those of a number, and those of a version that has replaced it.
 func (c *Cell) Outlives(write *Cell) bool {
 	if !c.hasContributions() || len(write.Versions) != 1 || write.Versions[0].Expiry == 0 || write.Versions[0].Renewed != 0 {
 		return false
 	}
-	seen := write.Versions[0].Seen
-	return slices.ContainsFunc(c.Contributions, func(t Contribution) bool { return t.Count > findSeen(seen, t.Actor).Count })
+	w := &write.Versions[0]
+	if _, isNumber := codec.ParseInteger(w.Value); isNumber || c.VersionOf(w.Dot) == nil {
+		return false
+	}
+	return slices.ContainsFunc(c.Contributions, func(t Contribution) bool { return t.Count > findSeen(w.Seen, t.Actor).Count })
 }
 
 // hasContributions reports whether the cell has increments, which have no dots of their own.

@@ -46,6 +46,20 @@ func wantWinner(t *testing.T, c *Cell, now int64, want string) {
 	}
 }
 
+// A replica that gets only the last increment of a node shows that increment's number, also if the node has missed
+// sending one in an earlier incarnation.
+func TestIncrementCarriesEarlierIncarnations(t *testing.T) {
+	replica := incr(t, nil, n1, 1, 1)
+	leader, reborn := incr(t, replica, n1, 1, 2), n1
+	reborn.Actor.Inc++
+	leader = incr(t, leader, reborn, 1, 3)
+	_, delta, number, err := leader.Increment(reborn, 1)
+	if err != nil || number != 4 {
+		t.Fatalf("INCR answered %d, %v; want 4", number, err)
+	}
+	incr(t, replica.Apply(delta), n2, 1, 5)
+}
+
 func TestIncrementConcurrentWithSet(t *testing.T) {
 	base := must(t)((*Cell)(nil).Put(n1, Write{Value: []byte("5")}))
 	set := must(t)(base.Put(n2, Write{Value: []byte("100")}))
