@@ -71,6 +71,9 @@ func (c *Call) AnnouncesNew() bool {
 	return c.Class == Blind && !c.publishesNothing && c.Env.wantedEvents()&eventNew != 0
 }
 
+// WantsEvent reports whether the events of the command's own class are enabled.
+func (c *Call) WantsEvent() bool { return c.Env.wantedEvents()&c.eventClass != 0 }
+
 // eventName returns the event for the command's change to its n-th key.
 func (c *Call) eventName(n int) string {
 	if c.Event != nil {

@@ -349,6 +349,9 @@ func lTrim(tx *command.Tx, c *command.Call) command.Reply {
 	case first == end:
 		tx.Delete()
 		return command.OK()
+	case end-first == v.Len() && c.WantsEvent():
+		tx.Edit(version.Edit{Kind: version.List}) // events go with writes, and Redis has this one although nothing is removed
+		return command.OK()
 	case c.OrOtherRanks && 2*(end-first) < v.Len():
 		e := version.Edit{Kind: version.List, Replace: true, Expires: v.Expiry() != 0, Expiry: v.Expiry()}
 		for i := first; i < end; i++ {
