@@ -53,7 +53,7 @@ func (s *Strays) findHeld(ctx context.Context, ranges []ring.Segment) (_ []ring.
 	return ranges, failed
 }
 
-// isBulk reports whether ranges have enough strays to be worth the new incarnation that dropping slots costs.
+// isBulk reports whether ranges have enough strays to be worth the new incarnation that dropping slots may cost.
 func (s *Strays) isBulk(ranges []ring.Segment) bool {
 	bytes := int64(0)
 	for _, st := range ranges {

@@ -22,8 +22,8 @@ type Dropped struct{ Cells, Bytes int }
 // has been written since its leaves were read stays. held is sorted by slot. mayDrop is called while nothing can be
 // written, and ends the work by returning false.
 //
-// The rows' high-water marks are not read. So the node first moves to its next incarnation, which has no part in the held
-// leaves (invariants: unique dots, exactly-once increments).
+// The rows' high-water marks are not read. So the node mints in these slots again only under its next incarnation, which
+// has no part in the held leaves (invariants: unique dots, exactly-once increments).
 func (r *Replica) DropSlots(ctx context.Context, held []merkle.Leaves, mayDrop func() bool) (n Dropped, err error) {
 	var isHeld rowkey.SlotSet
 	held = slices.DeleteFunc(slices.Clone(held), func(l merkle.Leaves) bool {
@@ -37,9 +37,6 @@ func (r *Replica) DropSlots(ctx context.Context, held []merkle.Leaves, mayDrop f
 	}
 	if err := r.store.Admit(storage.Drop, 0); err != nil {
 		return n, err
-	}
-	if _, err := r.store.NextIncarnation(); err != nil {
-		return n, fmt.Errorf("dropping slots: %w", err)
 	}
 	r.dropping <- struct{}{}
 	defer func() { <-r.dropping }()
@@ -82,6 +79,7 @@ func (r *Replica) deleteSlots(slots []uint16, n *Dropped) error {
 	for _, slot := range slots {
 		if cells := r.Slot(slot).Cells; cells > 0 {
 			sum.Cells, sum.Bytes = sum.Cells+int(cells), sum.Bytes+int(r.SlotBytes(slot))
+			r.store.RetireIncarnation(slot)
 			r.lanes[r.LaneOf(slot)].group.tree.Replace(slot, merkle.Summary{})
 		}
 	}

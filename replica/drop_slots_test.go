@@ -132,6 +132,26 @@ func TestDropSlotsReusesNoDot(t *testing.T) {
 	}
 }
 
+// A drop adds no entry to the clocks of the keys that stay. The incarnation changes only when the node may write to a dropped slot.
+func TestDropSlotsKeepsTheIncarnation(t *testing.T) {
+	t.Parallel()
+	disk := storage.Options{FS: vfs.NewMem()}
+	g := startRig(t, disk, Options{})
+	before := g.store.Actor()
+	for slot := range uint16(3) {
+		g.dropSlots(g.fillSlots(1 + slot))
+		if dot := g.writeAll(put(keyInSlot(0, "stays"), "v"))[0].Dot; dot.Actor != before {
+			t.Errorf("after a drop, %v mints as %v", before, dot.Actor)
+		}
+	}
+	g.close()
+	g = startRig(t, disk, Options{})
+	defer g.close()
+	if dot := g.writeAll(put(keyInSlot(1, "short"), "v"))[0].Dot; dot.Actor == before {
+		t.Errorf("after a clean stop, %v mints in a dropped slot again", before)
+	}
+}
+
 // After a crash at any write of a drop, a slot is whole or gone, and the Merkle tree says which.
 func TestCrashDuringDropSlots(t *testing.T) {
 	t.Parallel()

@@ -22,6 +22,23 @@ import (
 // the row's cell, or else than the slot's floor. So the higher of these two can replace a mark that was
 // not read (leaf_write.go): it is at least as high, and a mark that is too high only skips counters.
 
+// chooseActor runs before each dot is minted, and makes g.actor one that may mint in the slot.
+func (g *group) chooseActor(slot uint16) error {
+	if g.minter != nil {
+		return nil // a workspace mints for the leaders, which check their actors when they install its writes
+	}
+	if !g.actorConfirmed {
+		if err := g.confirmActor(); err != nil {
+			return err
+		}
+	}
+	actor, err := g.r.store.ActorFor(slot, g.actor)
+	if err == nil {
+		g.actor = actor
+	}
+	return err
+}
+
 // confirmActor runs before the first dot after a start is minted. It makes sure that no other copy of
 // this data directory mints under the same actor: either the other members confirm that, or the node
 // moves to an incarnation that no copy has.

@@ -42,10 +42,8 @@ func (m *Minter) mark(c *version.Cell) vclock.Dot {
 // install makes a delta that m has minted the prepared write of u. The caller has checked that the delta was made of
 // this replica's cell. Later operations of the transaction do not see it.
 func (g *group) install(u *Update, m Minter, delta version.Mergeable) error {
-	if !g.actorConfirmed {
-		if err := g.confirmActor(); err != nil {
-			return err
-		}
+	if err := g.chooseActor(u.Key.Slot); err != nil {
+		return err
 	}
 	p, err := g.loadRow(u.row, u.Key.Slot, outlineOnly)
 	if err != nil {

@@ -55,9 +55,7 @@ func (b *DropBatch) run(g *group, n int) error {
 	if p.cell == nil || !same {
 		return nil
 	}
-	if err := g.dropCell(p); err != nil {
-		return err
-	}
+	g.dropCell(p)
 	b.count.Add(1)
 	return nil
 }
@@ -222,17 +220,12 @@ func (b *CollectBatch) end(err error) { b.Done(err) }
 //
 // Counter contributions are cumulative. If this actor started a new one, even above the floor,
 // it would replace the old one wherever that is still held, and the old sum would be lost. So
-// before its own increments are dropped, the node moves to its next incarnation.
-func (g *group) dropCell(p *pending) error {
+// after its own increments are dropped, the node mints in the slot only under its next incarnation.
+func (g *group) dropCell(p *pending) {
 	if p.owner == nil && p.cell.HasIncrementsBy(g.actor) {
-		next, err := g.r.store.NextIncarnation()
-		if err != nil {
-			return err
-		}
-		g.actor = next
+		g.r.store.RetireIncarnation(p.slot)
 	}
 	g.write(p, nil)
-	return nil
 }
 
 // ClearRange drops this replica's own cells in slots first to last, both included. Cells that

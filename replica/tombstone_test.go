@@ -308,10 +308,13 @@ func TestDroppedCellsNeverRepeat(t *testing.T) {
 			k := wire.Key{Slot: 5, Key: fmt.Append(nil, i)} // in one slot, with one floor
 			switch rapid.IntRange(0, 9).Draw(t, "do") {
 			case 0, 1, 2, 3:
-				u := incr(k, rapid.Int64Range(1, 9).Draw(t, "by"))
+				u, before := incr(k, rapid.Int64Range(1, 9).Draw(t, "by")), g.store.Actor()
 				ops, err := g.update(u)
 				if err = errors.Join(err, ops[0].Err); err != nil {
 					t.Fatal(err)
+				}
+				if g.store.Actor() != before {
+					raised++
 				}
 				sums[i] += changeOf(u).By
 				others[i] = celltest.Merge(others[i], ops[0].Delta.Cell())
@@ -325,14 +328,10 @@ func TestDroppedCellsNeverRepeat(t *testing.T) {
 				if c == nil {
 					continue
 				}
-				before := g.store.Actor()
 				if n, err := g.drop("", wire.KeyedCell{Key: k, Cell: c}); n != 1 || err != nil {
 					t.Fatalf("%d dropped, %v", n, err)
 				}
 				dropped++
-				if g.store.Actor() != before {
-					raised++
-				}
 			case 7:
 				if err := g.apply(wire.KeyedCell{Key: k, Cell: others[i]}); others[i] != nil && err != nil {
 					t.Fatal(err)

@@ -100,7 +100,6 @@ func (r *Replica) NewWorkspace(ctx context.Context) *Workspace {
 		w = &Workspace{r: r, g: r.newPrivateGroup(), byRow: map[string]*WorkKey{}}
 	}
 	w.g.begin()
-	w.g.actorConfirmed = true // that is the leaders' concern
 	return w
 }
 

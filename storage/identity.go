@@ -122,6 +122,36 @@ func (s *Store) LegacyActor() vclock.Actor {
 // (invariant: unique dots).
 func (s *Store) NextIncarnation() (vclock.Actor, error) { return s.raiseIncarnation(1) }
 
+// retiredIncarnations has, for each slot, the first incarnation that may mint in it. It need not be stored: an
+// unclean stop begins a new incarnation anyway, and Close begins one if it has to.
+type retiredIncarnations struct {
+	inSlot    [Slots]atomic.Uint32
+	inAnySlot atomic.Uint32
+}
+
+// RetireIncarnation is NextIncarnation for one slot, deferred until the replica mints there again. Mostly it never
+// does, because the slot has moved away, and then the clocks of its other keys get no further entry. Nothing may
+// mint in the slot meanwhile.
+func (s *Store) RetireIncarnation(slot uint16) {
+	next := s.Actor().Inc + 1
+	s.retired.inSlot[slot].Store(next)
+	for old := s.retired.inAnySlot.Load(); old < next && !s.retired.inAnySlot.CompareAndSwap(old, next); {
+		old = s.retired.inAnySlot.Load()
+	}
+}
+
+// ActorFor returns an actor that may mint in a slot: a, unless its incarnation is retired there.
+func (s *Store) ActorFor(slot uint16, a vclock.Actor) (vclock.Actor, error) {
+	first := s.retired.inSlot[slot].Load()
+	if a.Inc >= first {
+		return a, nil
+	}
+	if a = s.Actor(); a.Inc >= first {
+		return a, nil
+	}
+	return s.NextIncarnation()
+}
+
 // maxIncarnationJump bounds the random step of SeparateIncarnation.
 const maxIncarnationJump = 1 << 16
 

@@ -94,7 +94,8 @@ func (a *agingRun) runLifetime() (commands int) {
 	return commands
 }
 
-func agingElement(i int) string { return fmt.Sprintf("%0100d", i) }
+// agingElement is so long that those of one lifetime split a hash too. Otherwise it could be split in old age only.
+func agingElement(i int) string { return fmt.Sprintf("%0170d", i) }
 
 // runUntil keeps up the load until something has happened.
 func (a *agingRun) runUntil(what string, happened func() bool) {

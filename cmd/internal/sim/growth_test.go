@@ -76,6 +76,7 @@ func (g *growthRun) loadData() {
 		}
 		for _, tag := range g.tags {
 			g.each("n1", keysPerSlot*g.data, fmt.Sprintf("SET {%s}# value%095s", tag, tag))
+			g.want("n1", "PERSIST {"+tag+"}0", "(integer) 0") // the slot's leader takes its lease, once
 		}
 	})
 }
