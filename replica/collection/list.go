@@ -163,6 +163,16 @@ func (l *Loader) FillEnds(n int) (version.Head, error) {
 	return head, nil
 }
 
+// Outermost returns the position of the list's leftmost or rightmost row. That may be hidden or damaged.
+func (l *Loader) Outermost(left bool) (position []byte, err error) {
+	from, to := elementRows(l.Row, l.Head)
+	err = l.walk(from, to, !left, func(row, _ []byte, _ error) (bool, error) {
+		position = bytes.Clone(row[rowkey.FieldPrefixLen(l.Row)+1:])
+		return false, nil
+	})
+	return position, err
+}
+
 // minElementRun is the number of adjacent elements from which one walk beats single reads.
 const minElementRun = 8
 

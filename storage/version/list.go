@@ -23,6 +23,18 @@ type Push struct {
 	// Pivot is the position of the element next to which the values go; nil: an end of the
 	// list.
 	Pivot []byte
+	// Outermost is the position of the element at that end, if [Head.NeedsOutermost].
+	Outermost []byte
+}
+
+// NeedsOutermost reports whether an edit pushes to an end of the list whose bound the head does not know, as while the key
+// still has fields of a stream. Without a bound, the push could reuse the positions of elements.
+func (h Head) NeedsOutermost(e *Edit) bool {
+	if e == nil || e.Push == nil || e.Push.Pivot != nil || e.Replace || h.Kind() != List || h.NumElements() == 0 {
+		return false
+	}
+	first, last := h.endBounds()
+	return first == nil || last == nil
 }
 
 // changes returns the push as field changes, given the current list.
@@ -80,6 +92,10 @@ func (v View) neighbours(p *Push) (from, to []byte, toIsNewer bool) {
 		if at, _ = search(v.fields, &f); !p.Left {
 			at++
 		}
+	case p.Outermost != nil && p.Left:
+		return nil, p.Outermost, true
+	case p.Outermost != nil:
+		return p.Outermost, nil, false
 	case v.ends != nil && p.Left:
 		return nil, v.ends[0].bound, true
 	case v.ends != nil:
