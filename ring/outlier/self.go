@@ -31,6 +31,7 @@ type selfCheck struct {
 	cannotStore bool
 	starved     bool
 	saturated   bool
+	length      time.Duration // of the round, without its delay
 	delay       time.Duration // of the whole round, and not only of its timer
 }
 
@@ -41,22 +42,28 @@ type selfObserver struct {
 	late  time.Duration // that end
 }
 
-// observe waits until a round is over. Rounds differ in length, or they could keep step with the periods in which a
-// kernel throttles the process.
+// longestRound bounds [roundLength].
+const longestRound = round * 5 / 4
+
+// roundLength returns the length of the next round. A throttled process begins each round just as it gets its turn. So the
+// lengths have to cover a whole period of the kernel's throttling, 100 ms, or most rounds would end shortly before a turn.
+func roundLength() time.Duration { return round*3/4 + rand.N(round/2) }
+
+// observe waits until a round is over.
 func (o *selfObserver) observe(ctx context.Context) (own selfCheck, err error) {
 	began, used := time.Now(), time.Duration(0)
 	if o.CPUTime != nil {
 		used = o.CPUTime()
 	}
-	length := round + rand.N(round/4) - round/8
-	if err := wakeup.Sleep(ctx, length); err != nil {
+	own.length = roundLength()
+	if err := wakeup.Sleep(ctx, own.length); err != nil {
 		return own, err
 	}
-	own.delay, o.ended = time.Since(o.ended)-length, time.Now()
+	own.delay, o.ended = time.Since(o.ended)-own.length, time.Now()
 	took, earlier := o.ended.Sub(began), o.late
-	if o.late = took - length; o.CPUTime != nil {
+	if o.late = took - own.length; o.CPUTime != nil {
 		cores := float64(o.CPUTime()-used) / float64(took)
-		own.saturated = cores >= saturatedShare*max(o.Cores, minCores)
+		own.saturated = cores >= saturatedShare*minCores && cores >= saturatedShare*o.Cores() // an idle node reads no quota
 		own.starved = o.late >= lateTimer && cores < starvedCores && !own.saturated
 	}
 	paused := max(o.late, earlier)

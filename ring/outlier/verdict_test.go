@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -334,4 +335,20 @@ func TestSlowNodeDoesNotFlap(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Sentinels drop a node within a documented time, however long the rounds happen to be.
+func TestSilenceIsMeasuredInTime(t *testing.T) {
+	t.Parallel()
+	const rounds = 6
+	for _, length := range []time.Duration{round * 3 / 4, longestRound} {
+		s := newSite(3, 3)
+		s.own = func(int) selfCheck { return selfCheck{length: length} }
+		s.cut = func(from, to int) bool { return from == 2 || to == 2 }
+		s.run(rounds)
+		members := s.judges[0].members
+		if heard, silent := members["n1"].silence, members["n2"].silence; heard != 0 || silent != rounds*length {
+			t.Errorf("after %d rounds of %v, the silences are %v and %v", rounds, length, heard, silent)
+		}
+	}
 }

@@ -43,8 +43,8 @@ type Deps struct {
 	Notify func(state string)
 	// CPUTime returns the processor time that the node has used; nil: it shares its process, and cannot tell.
 	CPUTime func() time.Duration
-	// Cores is how many cores it may use, if CPUTime is set.
-	Cores float64
+	// Cores returns how many cores it may use now, if CPUTime is set.
+	Cores func() float64
 	// OpenFiles is how many files the process may have open; 0: no limit.
 	OpenFiles int
 	// Speaks is the range of peer protocol versions that the node supports; zero: that of this
