@@ -267,6 +267,10 @@ func (loop *stateLoop) install(h *ring.History, r *ring.Ring) {
 	if loop.history == nil {
 		loop.forgetForeignNodes(h.Cluster())
 	}
+	if loop.ring != nil {
+		loop.logMembers(r, loop.ring, "a member has joined")
+		loop.logMembers(loop.ring, r, "a member has left or was removed: see dynaring cluster history")
+	}
 	loop.history, loop.ring, loop.publishedMetas = h, r, nil
 	loop.g.self.Cluster, loop.g.self.WantedSite = h.Cluster(), ""
 	loop.publish()
@@ -277,6 +281,15 @@ func (loop *stateLoop) install(h *ring.History, r *ring.Ring) {
 	case <-loop.g.joined:
 	default:
 		close(loop.g.joined)
+	}
+}
+
+// logMembers logs a message for each other member of this site that one ring has, and another lacks.
+func (loop *stateLoop) logMembers(has, lacks *ring.Ring, message string) {
+	for _, m := range has.Members() {
+		if _, ok := lacks.Member(m.Name); !ok && m.Name != loop.g.self.Name {
+			loop.g.log.Info(message, "name", m.Name)
+		}
 	}
 }
 

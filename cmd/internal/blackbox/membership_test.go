@@ -136,6 +136,7 @@ func (c *changes) join(names ...string) {
 		c.add(name, i+1)
 	}
 	c.complete(fmt.Sprint(names, " have joined"))
+	c.n(1).awaitLogged(`"a member has joined" part=gossip name=` + names[0])
 }
 
 // lose kills a node for good, and replaces it with another. If the killed node returns after
@@ -181,6 +182,7 @@ func (c *changes) leave(name string) {
 	wantEnd(c.t, s, 0, "has left the cluster")
 	c.drop(s)
 	c.complete(name + " has left")
+	c.n(1).awaitLogged(`has left or was removed: see dynaring cluster history" part=gossip name=` + name)
 }
 
 // restart stops a node cleanly and starts it again.

@@ -37,7 +37,9 @@ func (a commands) settledCommand() *ffcli.Command {
 		if busy = busy || thisSite; busy {
 			ask = caughtUpTo(time.Now(), thisSite)
 		}
-		reasons, err := awaitSettled(ctx, client, ask, time.Now().Add(wait))
+		reasons, err := awaitSettled(ctx, client, ask, time.Now().Add(wait), func(err error) {
+			fmt.Fprintf(a.Stderr, "Waiting for %s: %v\n", t, err)
+		})
 		if err != nil {
 			return t.Explain(err)
 		}
@@ -54,14 +56,19 @@ func (a commands) settledCommand() *ffcli.Command {
 }
 
 // awaitSettled polls until the cluster has converged or the time is over, and returns the
-// reasons why it has not. A node that does not answer yet may just be starting.
-func awaitSettled(ctx context.Context, client *redis.Client, ask settledCheck, until time.Time) ([]string, error) {
-	for {
+// reasons why it has not. A node that does not answer yet may just be starting. Its address
+// may also be wrong, so onWait gets the first such error.
+func awaitSettled(ctx context.Context, client *redis.Client, ask settledCheck, until time.Time, onWait func(error)) ([]string, error) {
+	for told := false; ; {
 		once, cancel := context.WithTimeout(ctx, adminTimeout)
 		reasons, err := ask(once, client)
 		cancel()
 		if err == nil && len(reasons) == 0 || err != nil && !starting(err) || !time.Now().Before(until) {
 			return reasons, err
+		}
+		if err != nil && !told {
+			onWait(err)
+			told = true
 		}
 		if wakeup.Sleep(ctx, settledEvery) != nil {
 			return nil, ctx.Err()
