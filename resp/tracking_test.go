@@ -2,13 +2,16 @@ package resp
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/output"
 )
 
 func invalidate(key string) string {
@@ -246,7 +249,7 @@ func TestGapNamesCachedKeys(t *testing.T) {
 			blocked(t, func(t *testing.T, n *fakeNode, a, _ *talker) {
 				a.say("HELLO 3", "CLIENT TRACKING ON "+mode, "MGET k1 k2")
 				n.server.HandleChanges(changeOf("k1", 0))
-				n.server.Tracker.InvalidateCached()
+				n.server.Tracker.InvalidateCached(func() bool { return false })
 				a.hears(">2 $10 invalidate *1 $2 k1", ">2 $10 invalidate *1 $2 k2")
 				if strings.HasPrefix(mode, "BCAST") {
 					a.hears(">2 $10 invalidate _")
@@ -255,4 +258,38 @@ func TestGapNamesCachedKeys(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A client that reads slowly keeps its connection after a gap, however many keys it has cached. It holds up no other client.
+func TestGapWaitsForASlowClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const keys = 500
+		l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.NormalLimit = output.Limit{Hard: 2000} })})
+		defer stop()
+		slow, other := newTalker(t, l.dial("127.0.0.1")), newTalker(t, l.dial("127.0.0.1"))
+		defer slow.Close()
+		defer other.Close()
+		slow.say("HELLO 3", "CLIENT TRACKING ON")
+		other.say("HELLO 3", "CLIENT TRACKING ON", "GET k0")
+		for i := range keys {
+			slow.say(fmt.Sprint("GET k", i))
+		}
+		var heard []byte
+		n.server.Tracker.InvalidateCached(func() bool {
+			if heard == nil {
+				other.hears(">2 $10 invalidate *1 $2 k0")
+			}
+			part := make([]byte, 200)
+			size, err := slow.Conn.Read(part)
+			heard = append(heard, part[:size]...)
+			synctest.Wait()
+			return err == nil
+		})
+		slow.Conn.SetReadDeadline(time.Now().Add(time.Second))
+		rest, err := io.ReadAll(slow.Conn)
+		all := string(heard) + string(rest)
+		if named, flushed := strings.Count(all, "\r\nk"), strings.Index(all, "\r\n_\r\n"); err == nil || named != keys || flushed < 0 || flushed > 2000 {
+			t.Errorf("%d of %d keys are named, all are invalidated at byte %d, and the last read ends with %v", named, keys, flushed, err)
+		}
+	})
 }

@@ -69,7 +69,7 @@ func start(names ...string) (*network, func()) {
 				return slices.DeleteFunc(slices.Clone(names), func(o string) bool { return o == name })
 			},
 			SetHook: func(fn func(*wire.ChangeBatch) (heard <-chan struct{})) { n.set(func() { n.fn = fn }) },
-			OnGap:   func() { n.set(func() { n.heard = append(n.heard, "all") }) },
+			OnGap:   func(func() bool) { n.set(func() { n.heard = append(n.heard, "all") }) },
 			Deliver: func(news *wire.ChangeBatch) {
 				n.set(func() {
 					if news.All != 0 {

@@ -51,8 +51,9 @@ type Options struct {
 	// Deliver is called with the changes and events of all nodes, this one included: once per
 	// change, if nothing fails. It must not block, call the Feed, or retain its argument.
 	Deliver func(*wire.ChangeBatch)
-	// OnGap is called by Run after changes may have been missed. It may take its time.
-	OnGap func()
+	// OnGap is called by Run after changes may have been missed. It may take its time, but has to wait by
+	// calling pause, and return if that gives false: another call is then due, or Run ends.
+	OnGap func(pause func() bool)
 	// Wants returns the subscription that this node's clients need now.
 	Wants func() wire.Subscription
 }
@@ -150,13 +151,16 @@ func (f *Feed) watchSubscribers(ctx context.Context) {
 	}
 }
 
+// gapPause is how long OnGap waits for clients to read.
+const gapPause = 20 * time.Millisecond
+
 // announceGaps calls OnGap until ctx ends. To invalidate a million keys must delay neither the
 // heartbeat nor a member's replies.
 func (f *Feed) announceGaps(ctx context.Context) {
 	for {
 		select {
 		case <-f.gap:
-			f.opts.OnGap()
+			f.opts.OnGap(func() bool { return wakeup.Sleep(ctx, gapPause) == nil && len(f.gap) == 0 })
 		case <-ctx.Done():
 			return
 		}

@@ -94,6 +94,15 @@ func (o *Outbox) overFairShare() bool {
 	return o.mu.waiting > minShare && int64(o.mu.waiting)/shareOfFree > free // free may be near MaxInt64
 }
 
+// HasRoom reports whether the queue is well below its limits, for a sender whose pushes can wait. Any goroutine may call it.
+func (o *Outbox) HasRoom() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	l, _ := o.limit()
+	most, free := l.forReplies(), o.opts.Limits().Total-o.opts.Counters.Unread.Load()
+	return o.mu.broken || (most == 0 || o.mu.waiting <= most/2) && int64(o.mu.waiting) <= max(free, minShare/2)
+}
+
 // awaitCapacity waits until more replies to the client's own commands may be queued.
 func (o *Outbox) awaitCapacity() {
 	o.await(func() bool {

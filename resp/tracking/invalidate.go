@@ -67,25 +67,6 @@ func (t *Tracker) InvalidateAll(who wire.ClientSet, by uint64) {
 	}
 }
 
-// InvalidateCached invalidates all that clients may have cached, because changes may have been missed. It
-// names the keys, each in a message of its own: some libraries ignore an invalidation of all keys, and
-// Redis sends no other kind in the default mode. A client in broadcast mode may have read keys through
-// other connections, so it then gets the invalidation of all keys too.
-func (t *Tracker) InvalidateCached() {
-	for _, name := range t.table.Keys() {
-		key := []byte(name)
-		t.invalidateKey(&wire.Change{Key: wire.Key{Key: key}}, t.table.TakeReaders(key))
-	}
-	for _, c := range t.opts.Clients() {
-		if mode := c.Mode(); mode != nil && mode.Broadcast {
-			for _, key := range c.listPrefixReads() {
-				t.invalidate(c, invalidation{keys: []string{key}}, 0, nil)
-			}
-			t.invalidate(c, invalidation{}, 0, nil)
-		}
-	}
-}
-
 // invalidateEvicted invalidates the keys that were evicted from the table.
 func (t *Tracker) invalidateEvicted(all []evictedKey) {
 	for _, gone := range all {

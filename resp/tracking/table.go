@@ -94,6 +94,24 @@ func (t *table) TakeReaders(key []byte) []reader {
 	return readers
 }
 
+// TakeReader is TakeReaders for one client. The key stays in the table for the others.
+func (t *table) TakeReader(key string, client int64) []reader {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	readers := t.keys[key]
+	at := slices.IndexFunc(readers, func(r reader) bool { return r.Client == client })
+	if at < 0 {
+		return nil
+	}
+	taken := []reader{readers[at]}
+	if len(readers) == 1 {
+		t.deleteKey(key)
+	} else {
+		t.keys[key], t.items = slices.Delete(readers, at, at+1), t.items-1
+	}
+	return taken
+}
+
 func (t *table) deleteKey(key string) {
 	t.items -= len(t.keys[key])
 	delete(t.keys, key)
@@ -103,19 +121,24 @@ func (t *table) deleteKey(key string) {
 	}
 }
 
-// Subscription returns the subscription to the slots of the keys, and to the prefixes.
-func (t *table) Subscription() wire.Subscription {
+// Filter returns the filter for the slots of the keys, and for the prefixes.
+func (t *table) Filter() *wire.ChangeFilter {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	filter := &wire.ChangeFilter{Slots: t.slots, Keys: wire.Prefixes{}.With(slices.Sorted(maps.Keys(t.prefixes))...)}
-	return wire.Subscription{Changes: len(t.keys)+len(t.prefixes) > 0, Filter: filter}
+	return &wire.ChangeFilter{Slots: t.slots, Keys: wire.Prefixes{}.With(slices.Sorted(maps.Keys(t.prefixes))...)}
 }
 
-// Keys returns all keys, in no order.
-func (t *table) Keys() []string {
+// KeysByClient returns the keys that each client may have cached, in no order.
+func (t *table) KeysByClient() map[int64][]string {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return slices.AppendSeq(make([]string, 0, len(t.keys)), maps.Keys(t.keys))
+	cached := map[int64][]string{}
+	for key, readers := range t.keys {
+		for _, r := range readers {
+			cached[r.Client] = append(cached[r.Client], key)
+		}
+	}
+	return cached
 }
 
 // Clear removes all keys, but no prefix.

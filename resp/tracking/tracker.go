@@ -54,9 +54,7 @@ func (t *Tracker) Enable(c *Client, mode *Mode) {
 	for _, p := range mode.Prefixes {
 		t.table.AddPrefix(p, c.id)
 	}
-	if mode.Broadcast {
-		t.opts.Subscribe()
-	}
+	t.opts.Subscribe() // to the prefixes, and to flushes
 }
 
 // Disable turns a client's tracking off.
@@ -118,7 +116,9 @@ func (t *Tracker) RecordReads(c *Client, keys [][]byte, caching bool) {
 }
 
 // Wants returns the subscription to the changes that clients have to be told of, with a new filter.
-func (t *Tracker) Wants() wire.Subscription { return t.table.Subscription() }
+func (t *Tracker) Wants() wire.Subscription {
+	return wire.Subscription{Changes: t.clients.Load() > 0, Filter: t.table.Filter()} // a client without keys still hears of flushes
+}
 
 // InvalidateOwnWrites sends the deferred invalidations at once if the client's batch has written. Those of keys
 // that the batch reads are repeated at its end, because a reply with the old value may be still to come.

@@ -149,6 +149,19 @@ func TestOneInvalidationPerChange(t *testing.T) {
 	}
 }
 
+// Some libraries turn tracking on only to hear of flushes.
+func TestFlushReachesATrackerWithoutKeys(t *testing.T) {
+	inCluster(t, []string{"n1", "n2", "n3"}, func(c *Cluster, _ func(string, ...string) (any, error)) {
+		listener := newTracker(t, c, "n1", "CLIENT TRACKING ON")
+		for _, at := range []string{"n1", "n2"} {
+			time.Sleep(time.Minute) // an unused subscription would have lapsed
+			newTracker(t, c, at, "FLUSHALL")
+			listener.do("PING")
+			listener.was("FLUSHALL at "+at, "*")
+		}
+	})
+}
+
 // Two of three owners are a majority too.
 func TestOneInvalidationWithoutAnOwner(t *testing.T) {
 	inCluster(t, []string{"n1", "n2", "n3"}, func(c *Cluster, _ func(string, ...string) (any, error)) {
