@@ -33,8 +33,8 @@ type DecommissionOptions struct {
 	Self   string
 	Clock  *hlc.Clock // must have observed the ring's history
 	Logger *slog.Logger
-	// Clients returns how many clients are connected; nil: clients are not waited for.
-	Clients func() int
+	// ExpectsClients reports whether clients are connected, or a load balancer may send some; nil: they are not waited for.
+	ExpectsClients func() bool
 	// Snapshots are those that backups read from this node.
 	Snapshots Snapshots
 	Commits   Commits
@@ -118,9 +118,9 @@ func (d *Decommission) Run(ctx context.Context) error {
 		}
 		if d.idleSince.CompareAndSwap(0, time.Now().UnixNano()) {
 			d.job.EndPass(nil)
-			d.Logger.Info("decommission: all data is handed over; stopping once backups have ended and clients have disconnected", "clients have", clientDrainTime)
+			d.Logger.Info("decommission: all data is handed over; stopping once backups have ended and clients have disconnected", "drain-time", clientDrainTime)
 		}
-		if d.Clients != nil && d.Clients() > 0 && time.Since(time.Unix(0, d.idleSince.Load())) < clientDrainTime {
+		if d.ExpectsClients != nil && d.ExpectsClients() && time.Since(time.Unix(0, d.idleSince.Load())) < clientDrainTime {
 			continue
 		}
 		if d.passCommitBarrier() {

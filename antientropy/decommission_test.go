@@ -73,7 +73,7 @@ func TestDecommissionNeedsALiveMember(t *testing.T) {
 		strays := NewStrays(StraysOptions{Self: "n4"}, n4.Replica, n4.peers, o)
 		backups, own, mayLeave := new(snapshots), new(commits), error(nil)
 		d := NewDecommission(DecommissionOptions{
-			Self: "n4", Clock: n4.clock, Logger: slog.New(slog.DiscardHandler), Clients: func() int { return 1 },
+			Self: "n4", Clock: n4.clock, Logger: slog.New(slog.DiscardHandler), ExpectsClients: func() bool { return true },
 			Snapshots: backups, Commits: own,
 		}, n4.Replica, strays, n4.peers, merger{o, &mayLeave})
 		member := func(after time.Duration) bool {

@@ -23,6 +23,9 @@ type ShortageError struct {
 	Transient   bool     // it ends by itself once Pending have the data
 	// Minor says that this node reaches most members, and serves most slots. Clients would then fare no better elsewhere.
 	Minor bool
+	// LacksSpace says that this node reaches most members and can read every key, but too few members can store. Clients
+	// would then fare no better elsewhere either, and have to reach some node in order to delete.
+	LacksSpace bool
 
 	In map[ring.Range]bool // the affected ranges; true where reads have no quorum either
 }
@@ -149,7 +152,9 @@ func (rt *Router) Shortage() error {
 		return nil
 	}
 	slices.Sort(e.Pending)
-	e.Minor = 2*len(e.Unreachable) < len(all.of) && 2*e.Slots < ring.Slots
+	reachesMost := 2*len(e.Unreachable) < len(all.of)
+	e.Minor = reachesMost && 2*e.Slots < ring.Slots
+	e.LacksSpace = reachesMost && len(e.Degraded) > 0 && e.failingOps() == "writes"
 	return &e
 }
 

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dynaring/dynaring/storage/testenv"
 )
@@ -133,7 +134,7 @@ func TestReady(t *testing.T) {
 	// Its disk has less free space than --min-free-disk.
 	c.n(2).args = append(c.n(2).args, "--min-free-disk", "1000000000GiB")
 	c.n(2).start()
-	c.n(2).wantReady("disk-full", "free some space")
+	c.n(2).wantReadyCode(http.StatusOK, "disk-full", "free some space") // no node could do more than read and delete
 	eventually(t, "n1 knows, once it has written, that n2 cannot store", func() error {
 		_, _ = c.n(1).try("SET", "k", "v")
 		a, err := c.n(1).probe("/ready")
@@ -142,12 +143,49 @@ func TestReady(t *testing.T) {
 		}
 		return err
 	})
+	c.n(1).wantReadyCode(http.StatusOK, "noquorum", "n2 cannot store")
 	c.n(3).start()
 	c.n(1).wantReady("ok", "")
+	c.n(2).wantReady("disk-full", "free some space")
 
 	lonely := newServer(t, "n4", freePorts(t, 1), "--join", fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)+1000))
 	lonely.start()
 	lonely.wantReady("loading", "dynaring cluster init -a "+lonely.addr())
+}
+
+// When all disks are full, a load balancer still leads to nodes that read and delete (invariant: no dead end).
+func TestReadyWhileAllDisksAreFull(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	c.n(1).do("SET", "k", "v")
+	for _, s := range c.nodes {
+		s.terminate()
+		s.args = append(s.args, "--min-free-disk", "1000000000GiB")
+		s.start()
+	}
+	for _, s := range c.nodes {
+		s.wantReadyCode(http.StatusOK, "disk-full", "free some space")
+	}
+	c.n(2).waitFor("v", "GET", "k")
+	c.n(3).waitFor(int64(1), "DEL", "k")
+}
+
+// A load balancer needs some probes to notice that a node has left. Until then the node takes new clients, although it has none.
+func TestLeavingNodeWaitsForItsLoadBalancer(t *testing.T) {
+	t.Parallel()
+	testenv.Medium(t)
+	c := startCluster(t, 4)
+	leaving := c.n(4)
+	leaving.wantReady("ok", "")
+	leaving.terminate() // to end the test's own connections
+	leaving.start()
+	leaving.wantReady("ok", "")
+	c.n(1).do("DCLUSTER", "LEAVE", leaving.name)
+	leaving.wantReady("leaving", "")
+	time.Sleep(4 * time.Second) // two probes of the Helm chart
+	if _, err := leaving.try("SET", "k", "v"); err != nil {
+		t.Error(err)
+	}
 }
 
 // TestStatusWhileCatchingUp: while a node that has come back lacks writes, the status does not say that all

@@ -23,15 +23,15 @@ import (
 
 // Options configure the [Workers].
 type Options struct {
-	Config      config.Config
-	Store       *storage.Store
-	Replica     *replica.Replica
-	Coordinator *coordinator.Coordinator
-	Mesh        *mesh.Mesh
-	Clock       *hlc.Clock
-	Clients     func() int // how many clients are connected
-	Registers   []antientropy.Register
-	Logger      *slog.Logger
+	Config         config.Config
+	Store          *storage.Store
+	Replica        *replica.Replica
+	Coordinator    *coordinator.Coordinator
+	Mesh           *mesh.Mesh
+	Clock          *hlc.Clock
+	ExpectsClients func() bool // see antientropy.DecommissionOptions
+	Registers      []antientropy.Register
+	Logger         *slog.Logger
 }
 
 // Workers are a node's anti-entropy and rebalancing workers, which make the owners of a slot
@@ -85,7 +85,7 @@ func New(o Options) *Workers {
 		Write: o.Coordinator.FreeSpace, CanStore: func(member string) bool { return o.Coordinator.Status(member).Health() > route.Degraded },
 	}, o.Replica, &o.Mesh.Peers, b.Auditor)
 	b.Decommission = antientropy.NewDecommission(antientropy.DecommissionOptions{
-		Self: self, Clock: o.Clock, Logger: o.Logger.With("part", "members"), Clients: o.Clients,
+		Self: self, Clock: o.Clock, Logger: o.Logger.With("part", "members"), ExpectsClients: o.ExpectsClients,
 		Snapshots: o.Coordinator.Snapshots, Commits: o.Coordinator, Registers: o.Registers, Stalls: b.Stalls,
 	}, o.Replica, b.Strays, &o.Mesh.Peers, o.Mesh.Gossip)
 	return b

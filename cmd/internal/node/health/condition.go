@@ -29,7 +29,8 @@ type Condition struct {
 	Reason string            `json:"reason,omitempty"` // the same as a sentence
 	Apart  map[string]string `json:"apart,omitempty"`  // members of incompatible releases; other clusters
 
-	minor bool // it lacks only a quorum for a few slots: see [route.ShortageError.Minor]
+	minor      bool // it lacks only a quorum for a few slots: see [route.ShortageError.Minor]
+	lacksSpace bool // it reads and deletes, and no node could do more: see [route.ShortageError.LacksSpace]
 }
 
 // Err returns why the node cannot serve, nil if it can.
@@ -77,7 +78,20 @@ const Stalled = conditionStalled
 const diskHangs = 5 * time.Second
 
 // Phase records whether a node has begun to serve clients, and whether it is stopping.
-type Phase struct{ Serving, Stopping atomic.Bool }
+type Phase struct {
+	Serving, Stopping atomic.Bool
+	askedIfReady      atomic.Pointer[time.Time]
+}
+
+// maxProbePeriod is longer than the usual time between two readiness probes.
+const maxProbePeriod = 30 * time.Second
+
+// HasLoadBalancer reports whether the node's readiness is being probed. New clients can then arrive for some
+// seconds after it has ceased to be ready.
+func (p *Phase) HasLoadBalancer() bool {
+	asked := p.askedIfReady.Load()
+	return asked != nil && time.Since(*asked) < maxProbePeriod
+}
 
 // Checker determines a node's [Condition] from its components.
 type Checker struct {
@@ -113,6 +127,7 @@ func (h *Checker) Condition() Condition {
 	ejection := h.Mesh.Outliers.Own().Reason
 	short := h.Coordinator.Shortage()
 	shortage, _ := errors.AsType[*route.ShortageError](short)
+	lacksSpace := shortage != nil && shortage.LacksSpace && !h.Draining()
 	switch {
 	case errors.Is(err, storage.ErrFailed):
 		return not(conditionFailed, err.Error())
@@ -129,13 +144,15 @@ func (h *Checker) Condition() Condition {
 	case users == login.Loading:
 		return not(conditionLoading, "the node has yet to learn the cluster's users from the other members")
 	case err != nil:
+		c.lacksSpace = lacksSpace
 		return not(conditionFull, err.Error())
 	case stall >= diskHangs:
 		return not(conditionStalled, fmt.Sprintf("%s has waited for its storage for %v, because %s", c.Node, stall.Round(time.Second), cause))
 	case ejection != "":
 		return not(conditionEjected, fmt.Sprintf("%s is ejected, and the others lead its slots, because %s", c.Node, ejection))
 	case shortage != nil:
-		if c.minor = shortage.Minor && !h.Draining(); shortage.Transient {
+		c.minor, c.lacksSpace = shortage.Minor && !h.Draining(), lacksSpace
+		if shortage.Transient {
 			return not(conditionTakingOver, short.Error())
 		}
 		return not(conditionNoQuorum, short.Error())
@@ -173,8 +190,9 @@ func Loading(node, reason string) Condition {
 
 // Ready returns the node's condition, and whether a load balancer may send it clients.
 func (h *Checker) Ready(ctx context.Context) (Condition, bool) {
+	h.Phase.askedIfReady.Store(new(time.Now()))
 	c := h.Condition()
-	return c, c.Serves() || h.waitsForFirstStarts(ctx, c.Status)
+	return c, c.Serves() || c.lacksSpace || h.waitsForFirstStarts(ctx, c.Status)
 }
 
 // waitsForFirstStarts reports whether the node lacks only members that have not been started
