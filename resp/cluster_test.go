@@ -127,3 +127,21 @@ func TestMovedForOutdatedTables(t *testing.T) {
 	change("n2")
 	want("the leader does not outrank it", master, "SET k v", "+OK")
 }
+
+// A node that stops redirects to the others before their tables change. None of their ports may send the client back.
+func TestReplicaPortHeedsAStop(t *testing.T) {
+	n := newFake(t, 1, Options{}).nodes[0]
+	n.table, n.tableOf = parseTable(t, "n1 h1:1 up\nn2 h2:1 up\nn3 h3:1 up\n0-0 n1\n1-1 n2\n2-16383 n3 n1"), fmt.Sprint(false)
+	replica := n.client()
+	replica.View, replica.ReplicaPort = topology.ClusterView, 1
+	if n.table.InShard(replica.ReplicaPort, ring.Slot([]byte("k"))) {
+		replica.ReplicaPort = 2
+	}
+	if got := string(n.do(replica, words("GET k"))); !strings.HasPrefix(got, "-MOVED 7629 h3:1") {
+		t.Fatalf("before the stop: %q", got)
+	}
+	n.server.ReceiveBroadcast(sender("n3"), broadcast.AppendNumber(broadcast.Message(broadcast.Stopping, []byte(n.table.Nodes[2].ID)), 0))
+	if got := string(n.do(replica, words("GET k"))); got != "$-1\r\n" {
+		t.Errorf("during the stop: %q", got)
+	}
+}

@@ -43,6 +43,8 @@ func redirect(b *batch, r *dispatch.Command, args [][]byte) error {
 		leader = &t.Nodes[t.Self]
 	} else if serves || t.InShard(b.ss.ReplicaPort, slot) {
 		return nil
+	} else if t.Nodes[t.Self].Up && b.s.stops.has(leader) {
+		return nil // the leader would send the client back, and some clients follow only one redirection
 	}
 	return command.Fault(fmt.Sprintf("MOVED %d %s", slot, leader.Addr()))
 }

@@ -35,7 +35,7 @@ func (c Config) SentinelWarning() string {
 	if !IsOn(c.SentinelAddr) && !IsOn(c.TLSSentinelAddr) || c.AddrMode == ModeStandalone {
 		return ""
 	}
-	return "the Sentinel names addresses that answer CLUSTER, so clients such as StackExchange.Redis switch to cluster mode: " +
+	return "the Sentinel names addresses that answer CLUSTER, so clients such as rueidis switch to cluster mode: " +
 		"give all nodes --addr-mode standalone, unless cluster clients start at --addr"
 }
 
