@@ -80,6 +80,12 @@ func (l *Peers) Left(name string) bool {
 	return p != nil && p.Left(name)
 }
 
+// HasStaleName reports whether a peer is connected, but its host name does not lead to it yet.
+func (l *Peers) HasStaleName(name string) bool {
+	p := l.now.Load()
+	return p != nil && p.HasStaleName(name)
+}
+
 // Silent returns the peers that neither answer nor refuse connections. On an idle connection
 // gossip notices that first; alive is gossip's view.
 func (l *Peers) Silent(alive map[string]bool) (names []string) {

@@ -104,7 +104,7 @@ func (p *Peers) keepConnected(ctx context.Context, r *remote, class Class) {
 func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, error) {
 	var who Identity
 	var v Version
-	conn, err := p.opt.dialPeer(ctx, p.opt.TLS(), r.name, r.addr, func(conn net.Conn) (err error) {
+	conn, isStale, err := p.opt.dialPeer(ctx, p.opt.TLS(), r.name, r.addr, func(conn net.Conn) (err error) {
 		who, v, err = clientHandshake(conn, &p.opt, hello{class: class, whom: r.name})
 		return err
 	})
@@ -121,10 +121,14 @@ func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, erro
 	defer p.unregister(l)
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
+	whileConnected, cancel := context.WithCancel(ctx)
+	defer cancel()
 	if l.isPlain() {
-		uctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		helpers.Go(func() { p.keepUpgrading(uctx, l, r.addr) })
+		helpers.Go(func() { p.keepUpgrading(whileConnected, l, r.addr) })
+	}
+	if isStale && class == Foreground {
+		l.staleName.Store(true)
+		helpers.Go(func() { p.awaitName(whileConnected, l, conn.RemoteAddr().String(), r.addr) })
 	}
 	if p.opt.OnConnect != nil && class == Foreground {
 		l.unverified.Store(true)
@@ -140,27 +144,6 @@ func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, erro
 		p.opt.Logger.Info("connected to another node", "peer", r.name, "addr", r.addr, "version", v, "tls", isTLS(conn))
 	}
 	return true, l.run()
-}
-
-// dialPeer is dial with a fallback to Options.KnownIP: after a peer has restarted at a new IP
-// address, a DNS cache still has the old one. The peer's certificate is verified against the host
-// name all the same. If both attempts fail, the error is that of the host name.
-func (o *Options) dialPeer(ctx context.Context, t TLS, whom, addr string, handshake func(net.Conn) error) (net.Conn, error) {
-	conn, err := o.dial(ctx, t, whom, addr, handshake)
-	if err == nil || o.KnownIP == nil {
-		return conn, err
-	}
-	host, port, _ := net.SplitHostPort(addr)
-	ip := o.KnownIP(whom)
-	if ip == "" || net.ParseIP(host) != nil {
-		return nil, err
-	}
-	byIP := *o
-	byIP.Dial = func(ctx context.Context, _ string) (net.Conn, error) { return o.Dial(ctx, net.JoinHostPort(ip, port)) }
-	if conn, failed := byIP.dial(ctx, t, whom, addr, handshake); failed == nil {
-		return conn, nil
-	}
-	return nil, err
 }
 
 // pokeDialler ends the backoff of a peer's diallers, because the peer has just connected to

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -61,19 +62,30 @@ func TestStaleDNS(t *testing.T) {
 			n.listen("silent")
 			n.node(t, "c", nil)
 			n.node(t, "b", nil, func(o *Options) { o.Listener = n.listen("10.0.0.9:1") })
+			var cached atomic.Value
+			cached.Store(old)
 			a, _ := n.node(t, "a", nil, func(o *Options) {
 				o.KnownIP = func(string) string { return "10.0.0.9" }
 				o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-					return n.dial(ctx, strings.Replace(addr, "b.example:1", old, 1))
+					return n.dial(ctx, strings.Replace(addr, "b.example:1", cached.Load().(string), 1))
 				}
 			})
 			a.SetPeers(map[string]string{"b": "b.example:1", "d": "d.example:1"})
 			time.Sleep(connectTimeout + time.Second)
-			if !a.Up("b") {
+			if !a.Up("b") || !a.HasStaleName("b") {
 				t.Errorf("the old address is %q: %+v", old, dialledStats(t, a, "b", Foreground))
 			}
 			if s := dialledStats(t, a, "d", Foreground); s.Connected || !strings.Contains(s.LastError, "d.example") {
 				t.Errorf("another node has the IP address of d: %+v", s)
+			}
+			if old == "c" { // the name is not merely stale
+				time.Sleep(maxStaleName)
+			} else {
+				cached.Store("10.0.0.9:1")
+				time.Sleep(connectTimeout + 2*staleNamePoll)
+			}
+			if !a.Up("b") || a.HasStaleName("b") {
+				t.Errorf("the old address was %q, and the name still counts as stale", old)
 			}
 		})
 	}

@@ -96,7 +96,7 @@ func (p *Peers) dialUpgrade(ctx context.Context, l *link, addr string) error {
 	if t.Config == nil {
 		return errNoCertificates
 	}
-	conn, err := p.opt.dialPeer(ctx, t, l.remoteID.Name, addr, func(conn net.Conn) error {
+	conn, _, err := p.opt.dialPeer(ctx, t, l.remoteID.Name, addr, func(conn net.Conn) error {
 		who, _, err := clientHandshake(conn, &p.opt, hello{class: l.class, whom: l.remoteID.Name, upgrade: true})
 		if err == nil && who != l.remoteID {
 			return errNotUpgrade // the peer has restarted

@@ -102,7 +102,7 @@ func (b *Builder) isCurrent(v *gossip.View) bool {
 		return !isMember
 	}
 	for i, health := range last.health {
-		if b.Coordinator.Status(last.table.Nodes[i].Name).Health() != health {
+		if b.healthOf(last.table.Nodes[i].Name) != health {
 			return false
 		}
 	}
@@ -130,9 +130,17 @@ func (b *Builder) rebuild() {
 func (b *Builder) observe(v *gossip.View) state {
 	s := state{view: v}
 	for _, m := range v.Ring.Members() {
-		s.health = append(s.health, b.Coordinator.Status(m.Name).Health())
+		s.health = append(s.health, b.healthOf(m.Name))
 	}
 	return s
+}
+
+// healthOf returns a member's health for clients, who know it only by its host name.
+func (b *Builder) healthOf(name string) route.Health {
+	if b.Mesh.Peers.HasStaleName(name) {
+		return route.Unreachable
+	}
+	return b.Coordinator.Status(name).Health()
 }
 
 // Drain reports whether the other nodes can lead all slots. If so, Table returns a table

@@ -101,6 +101,9 @@ func (r *Reporter) Local() Record {
 		if m.Name != r.Mesh.Self {
 			s.Peers[m.Name] = v.Alive[m.Name] && r.Mesh.Peers.Up(m.Name)
 		}
+		if r.Mesh.Peers.HasStaleName(m.Name) {
+			s.StaleNames = append(s.StaleNames, m.Name)
+		}
 	}
 	s.DownReasons, s.Silent, s.Failures = r.Mesh.PeerStates(v, s.Peers, r.Now()), r.Mesh.Peers.Silent(v.Alive), r.Failures.All()
 	s.Links = linksOf(r.Mesh.Peers.Stats())

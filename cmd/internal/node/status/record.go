@@ -35,6 +35,9 @@ type Record struct {
 	// Silent are the members that neither answer this node nor refuse its connections.
 	Silent []string `json:",omitempty"`
 
+	// StaleNames are the members whose host names still lead to their earlier addresses.
+	StaleNames []string `json:",omitempty"`
+
 	Links Links `json:",omitzero"`
 
 	// Unheard are the members of all sites whose UDP beacons do not arrive. Only those with SendsBeacons count.

@@ -90,6 +90,8 @@ func whyBehind(own, other *Record) string {
 		return fmt.Sprintf("%s does not reach %s yet", other.Node, own.Node)
 	case !own.Peers[other.Node]:
 		return fmt.Sprintf("%s does not reach %s yet", own.Node, other.Node)
+	case slices.Contains(other.StaleNames, own.Node):
+		return fmt.Sprintf("%s still gets the old address of %s from DNS, and so may its clients", other.Node, own.Node)
 	case !servesLike(other, own):
 		return "" // with a full disk, say, it would never finish
 	case slices.ContainsFunc(other.Hints, func(h hint.Stats) bool { return h.Owner == own.Node && h.Cells > 0 }):

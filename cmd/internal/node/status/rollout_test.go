@@ -59,6 +59,7 @@ func TestWhatARestartedNodeWaitsFor(t *testing.T) {
 		"hints for others": {func(m members) { m["n2"].Hints = []hint.Stats{{Owner: "n1", Cells: 1}, {Owner: "n3"}} }, ""},
 		"it compares":      {func(m members) { m["n3"].Resyncs["n1"] = resync }, "n3 still compares its data with n1"},
 		"it is compared":   {func(m members) { m["n2"].Resyncs["n3"] = resync }, "n3 still compares its data with n2"},
+		"a stale name":     {func(m members) { m["n2"].StaleNames = []string{"n3"} }, "n2 still gets the old address of n3"},
 		"a lost disk":      {func(m members) { m["n3"].Pending = 9 }, "n3 has yet to take over 9 slots"},
 		"no answer":        {func(m members) { delete(m, "n1"); delete(m, "n2") }, "n1 has not answered"},
 		"an older release": {func(m members) { m["n1"].Uptime, m["n2"].Uptime, m["n2"].Hints = 0, 0, hints }, "hints"},
