@@ -24,8 +24,8 @@ func translateAliases(args []string) []string {
 		return append(slices.Clone(args[1:]), "--help")
 	case args[0] == "--version" || args[0] == "-v":
 		return append([]string{"version"}, args[1:]...)
-	case len(args) > 1 && args[0] == "serve" && !strings.HasPrefix(args[1], "-"):
-		return append([]string{"serve", "--config"}, args[1:]...) // as redis-server does
+	case len(args) > 1 && (args[0] == "serve" || args[0] == "check") && !strings.HasPrefix(args[1], "-"):
+		return append([]string{args[0], "--config"}, args[1:]...) // as redis-server does
 	case slices.Contains([]string{"cluster", "backup", "restore"}, args[0]):
 		return translateURLFlag(args)
 	}

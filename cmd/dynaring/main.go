@@ -58,6 +58,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 func rootCommand(out cli.Output, args []string) *ffcli.Command {
 	root := cli.Group("dynaring", "Amazon's Dynamo as a server that any Redis client can use.",
 		serve.Command(out.Stderr, args, currentVersion()),
+		serve.CheckCommand(out.Stdout),
 		local.Command(out),
 		cluster.Command(out),
 		probe.Command(out.Stdout),

@@ -37,7 +37,7 @@ func (a *Admin) configure() (err error) {
 	for _, p := range a.opts.Parameters {
 		news, err := a.set([]Parameter{p}, nil) // the TLS ports have begun with these values
 		if err != nil {
-			return fmt.Errorf("parameter %q: %w", p.Name+" "+p.Value, err)
+			return errParameter(p, err)
 		}
 		all = append(all, news...)
 	}
@@ -49,6 +49,10 @@ func (a *Admin) configure() (err error) {
 	}
 	a.config.logIgnored(a.opts.Logger, all) // last: whether a parameter has an effect may depend on a later one
 	return nil
+}
+
+func errParameter(p Parameter, err error) error {
+	return fmt.Errorf("parameter %q: %w", p.Name+" "+p.Value, err)
 }
 
 // Set applies changed lines of the node's file as CONFIG SET does: all of them or none.

@@ -62,3 +62,17 @@ func (d *Draft) Names() (names []string) {
 	}
 	return names
 }
+
+// CheckParameters returns the error with which [New] would refuse some [Options.Parameters].
+func CheckParameters(list []Parameter) error {
+	c, err := newConfig(nil, new(Options))
+	if err != nil {
+		return err
+	}
+	for _, p := range list {
+		if _, err := c.set([]Parameter{p}, nil); err != nil {
+			return errParameter(p, err)
+		}
+	}
+	return nil
+}

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"errors"
+	"flag"
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -33,6 +35,14 @@ func TestExplainHidesThePasswordOfAURL(t *testing.T) {
 		if got := Explain(err); strings.Contains(got, "s3") || !strings.Contains(got, "://…@host:1") {
 			t.Errorf("got %s", got)
 		}
+	}
+}
+
+func TestExplainSaysWhatAFlagTakes(t *testing.T) {
+	fs := flag.NewFlagSet("", flag.ContinueOnError)
+	fs.Bool("quiet", false, "")
+	if got := Explain(fmt.Errorf("DYNARING_QUIET: %w", fs.Set("quiet", "yes"))); !strings.Contains(got, "true or false") {
+		t.Errorf("got %s", got)
 	}
 }
 

@@ -16,6 +16,7 @@ var rewordings = []struct {
 	{regexp.MustCompile(`invalid value ("(?s:.*)") for flag -([\w-]+): `), "--$2 $1: "},
 	{regexp.MustCompile(`error setting flag "[\w-]+" from environment variable "(\w+)": `), "$1: "},
 	{regexp.MustCompile(`error setting flag "([\w-]+)" from config file: `), "$1: "},
+	{regexp.MustCompile(`(?m): parse error$`), ": this flag takes another kind of value, such as true or false, a number, or 5s: see --help"},
 	{regexp.MustCompile(`config file flag (".*") not defined in flag set`), "there is no flag $1"},
 	{regexp.MustCompile(`^open (.*): no such file or directory$`), "there is no file $1"},
 	{regexp.MustCompile(`^open (.*): permission denied$`), "this user may not read $1: start as its owner, or as root"},

@@ -34,7 +34,7 @@ redis-server 7.0 and Valkey load. It gets its name only when it is whole. TARGET
 
   dynaring backup backups/ -a 127.0.0.1:7001            make a backup
   dynaring backup backups/ -a 127.0.0.1:7001 --verify   make one, and read it back
-  dynaring backup backups/ --verify                     only read the newest back
+  dynaring backup backups/ --verify-only                only read the newest back
 
 The exit code is 0 if all that was asked for is done, 3 if the backup is partial,
 and 1 otherwise.`
@@ -43,7 +43,7 @@ var (
 	errNoTarget = errors.New("name one file, folder, s3://BUCKET/PREFIX, or - for standard output: " +
 		"dynaring backup backups/ -a HOST:PORT")
 	errNodeInEnvironment = errors.New("--verify makes a new backup only with -a on the command line: " +
-		"add -a, or unset DYNARING_A to verify an existing backup")
+		"add -a, or say --verify-only to verify an existing backup")
 	errInterrupted = errors.New("interrupted by a signal")
 )
 
@@ -53,6 +53,7 @@ type command struct {
 	node         connect.Flags
 	s3           destination.S3Options
 	verify, gzip bool
+	verifyOnly   bool
 	file         rdbsync.Options
 }
 
@@ -63,12 +64,13 @@ func Command(out cli.Output, commandLine []string) *ffcli.Command {
 	c.node.Register(fs)
 	c.s3.Register(fs)
 	fs.BoolVar(&c.verify, "verify", false, "read the backup back; without -a, read an existing one and make none")
+	fs.BoolVar(&c.verifyOnly, "verify-only", false, "read an existing backup and make none, whatever -a or DYNARING_A say")
 	fs.BoolVar(&c.gzip, "gzip", false, "gzip the new file in a folder or prefix")
 	fs.BoolVar(&c.file.Partial, "partial", false, "if some slots have no read quorum, save what is left, marked as partial")
 	fs.Func("rdb-version", "`NUMBER` 10 (the default), or 12: Redis 7.4 and later load the expiries of hash fields, Valkey nothing", c.setRDBVersion)
-	groups := []cli.FlagGroup{{Title: "Backup", Flags: []string{"verify", "gzip", "partial", "rdb-version"}}, connect.Group, {Title: "S3", Flags: destination.S3Flags}}
+	groups := []cli.FlagGroup{{Title: "Backup", Flags: []string{"verify", "verify-only", "gzip", "partial", "rdb-version"}}, connect.Group, {Title: "S3", Flags: destination.S3Flags}}
 	return &ffcli.Command{
-		Name: "backup", ShortUsage: "dynaring backup TARGET [-a HOST:PORT] [--verify]",
+		Name: "backup", ShortUsage: "dynaring backup TARGET [-a HOST:PORT] [--verify | --verify-only]",
 		ShortHelp: "Save a cluster to a file, a folder or S3, or verify a backup.", LongHelp: help,
 		FlagSet: fs, Options: []ff.Option{ff.WithEnvVarPrefix(cli.EnvPrefix)},
 		UsageFunc: func(c *ffcli.Command) string { return cli.UsageText(c, groups) },
@@ -82,6 +84,7 @@ func Command(out cli.Output, commandLine []string) *ffcli.Command {
 			ctx, stop := untilSignal(ctx)
 			defer stop()
 			switch {
+			case c.verifyOnly:
 			case !c.verify || slices.ContainsFunc(commandLine, nodeFlag.MatchString):
 				return c.makeBackup(ctx, args[0])
 			case isSet(fs, cli.AddrFlag):

@@ -156,7 +156,7 @@ func (c change) words(fs *flag.FlagSet, args []string) (words []any, names []str
 var readsEnvironmentItself = []ff.Option{ff.WithIgnoreUndefined(false)}
 
 // readEnvironment sets the flags that were not given from their variables, but for --weight and --zone. In
-// a node's container, those variables are that node's own settings, and must not become another member's.
+// a node's container, those variables are that node's own settings, and must neither become another member's nor narrow a check.
 func readEnvironment(fs *flag.FlagSet) error {
 	skip := map[string]bool{"weight": true, "zone": true}
 	fs.Visit(func(f *flag.Flag) { skip[f.Name] = true })

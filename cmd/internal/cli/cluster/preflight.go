@@ -14,6 +14,8 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
@@ -34,9 +36,16 @@ looks only at the slots of those members, which are to stop together.`
 	c.FlagSet.BoolVar(&p.skipUnreachable, "skip-unreachable", false,
 		"succeed if no node answers, or none can serve every key:\nthe restart may be the repair")
 	c.FlagSet.IntVar(&p.replicas, "replicas", 0, "`NUMBER` of the nodes after the change: if that adds some, full disks\nare no obstacle")
-	c.Exec = withTarget(node, func(ctx context.Context, t connect.Target) error {
+	c.FlagSet.BoolVar(&p.releaseOnly, "release-only", false,
+		"check only that this program could take the members' place:\nthat it opens their data, and works beside them")
+	c.Options = readsEnvironmentItself
+	exec := withTarget(node, func(ctx context.Context, t connect.Target) error {
 		if p.namesMembers() && (p.skipUnreachable || p.replicas > 0) {
 			return errors.New("--skip-unreachable and --replicas are for a restart of all nodes: leave them out with --nodes or --zone")
+		}
+		if p.releaseOnly {
+			s, err := askStatus(ctx, t)
+			return p.checkRelease(s, err)
 		}
 		p.explain = t.Explain
 		return p.run(ctx, func() (report.Status, error) {
@@ -51,6 +60,12 @@ looks only at the slots of those members, which are to stop together.`
 			return fetchStatus(ctx, client)
 		})
 	})
+	c.Exec = func(ctx context.Context, args []string) error {
+		if err := readEnvironment(c.FlagSet); err != nil {
+			return err
+		}
+		return exec(ctx, args)
+	}
 	return c
 }
 
@@ -70,6 +85,7 @@ type preflight struct {
 	wait            time.Duration
 	skipUnreachable bool
 	replicas        int
+	releaseOnly     bool
 	explain         func(error) error
 	out             io.Writer
 
@@ -123,6 +139,30 @@ func (p *preflight) run(ctx context.Context, ask func() (report.Status, error)) 
 			return ctx.Err()
 		}
 	}
+}
+
+// checkRelease fails if a member could not be restarted with this program. With skipUnreachable, a cluster that cannot be
+// asked passes: a rollback may be its repair.
+func (p *preflight) checkRelease(s report.Status, err error) error {
+	if err != nil && p.skipUnreachable {
+		fmt.Fprintf(p.out, "skipped, as the cluster cannot be asked: %v\n", err)
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for _, m := range s.Members {
+		var oldest peer.Version
+		_, _ = fmt.Sscanf(m.Protocols, "%d", &oldest) // it stays 0 for a member that has never been seen
+		switch {
+		case m.Format > storage.Format:
+			return fmt.Errorf("%s has data format %d, and this release opens only those up to %d: to go back, restore a backup into a new cluster",
+				m.Name, m.Format, storage.Format)
+		case oldest > peer.Newest:
+			return fmt.Errorf("%s runs %s, which does not work beside this release: go back one release at a time", m.Name, m.Version)
+		}
+	}
+	fmt.Fprintln(p.out, "this release can take the place of every member")
+	return nil
 }
 
 func (p *preflight) namesMembers() bool { return p.nodes != "" || p.zone != "" }

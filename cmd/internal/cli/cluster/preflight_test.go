@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
 )
 
 // wrongPassword is a node's error reply.
@@ -127,6 +129,23 @@ func TestPreflightTakesEachFlagOnce(t *testing.T) {
 		flags.SetOutput(new(strings.Builder))
 		if err := flags.Parse(strings.Fields(args)); (err == nil) != ok {
 			t.Errorf("%s: %v", args, err)
+		}
+	}
+}
+
+func TestPreflightOfARelease(t *testing.T) {
+	t.Parallel()
+	for changes, want := range map[string]string{
+		"n1 down": "can take the place",
+		fmt.Sprint("n2 data-format ", storage.Format):   "can take the place",
+		fmt.Sprint("n2 data-format ", storage.Format+1): "n2 has data format",
+		fmt.Sprintf("n3 protocol %d-99", peer.Newest):   "can take the place",
+		fmt.Sprintf("n3 protocol %d-99", peer.Newest+1): "one release at a time",
+	} {
+		var out strings.Builder
+		p := preflight{out: &out}
+		if err := p.checkRelease(madeUpStatus(t, 3, changes), nil); !strings.Contains(fmt.Sprint(&out, err), want) {
+			t.Errorf("%s: got %q, %v; want %q", changes, &out, err, want)
 		}
 	}
 }

@@ -164,7 +164,7 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 		DiskBytes: int64(s.Stored), DiskFree: diskFree(&s), Data: s.Data, MaxData: s.MaxData, Bound: s.Bound,
 		UsersLag: int64(latestUsersVersion(found) - s.UsersVersion), UsersStale: s.UsersStale,
 		UsersFile: s.UsersFile, UsersFileDue: s.UsersFileDue, Tasks: s.Tasks, AddrMode: s.AddrMode, Databases: s.Databases,
-		IgnoredWeight: s.IgnoredWeight, IgnoredZone: s.IgnoredZone,
+		IgnoredWeight: s.IgnoredWeight, IgnoredZone: s.IgnoredZone, Format: s.Format,
 	}
 	out.Hints, out.HintBytes, out.OldestHint = s.HintTotals()
 	if s.Condition == "" {

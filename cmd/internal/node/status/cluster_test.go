@@ -130,6 +130,7 @@ sole-slots: 0
 ignored-weight: 0
 ignored-zone: 
 one-way: 
+data-format: 0
 `)
 	silent := lines(c.describe(v, &members[1], has, found))
 	expect(t, "n2, which does not", silent[strings.Index(silent, "hints:"):], `
@@ -179,6 +180,7 @@ sole-slots: 0
 ignored-weight: 0
 ignored-zone: 
 one-way: 
+data-format: 0
 `)
 	expect(t, "versions", divergence(found)+"\n", "1: 99.97%, 2: 0.025%, 4: 0.005%\n")
 }

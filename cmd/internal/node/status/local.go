@@ -59,7 +59,7 @@ func (r *Reporter) Local() Record {
 	s := Record{
 		Node: r.Mesh.Self, Now: r.Now().UnixMilli(), History: v.History.Digest(), Peers: map[string]bool{}, Incompatible: r.Mesh.Incompatible(),
 		Hints: r.Replica.HintAccounts().Stats(), Records: r.Replica.CommitRecords().Len(), Uptime: r.Replica.Uptime(),
-		Damage: r.Replica.Damage().Stats(), Siblings: r.Replica.Siblings().Keys(),
+		Damage: r.Replica.Damage().Stats(), Siblings: r.Replica.Siblings().Keys(), Format: r.Store.Format(),
 	}
 	s.Scrub, s.BackgroundShare, s.Rate = b.Scrubber.Status(), b.Pacer.Granted(), b.Pacer.Rate()
 	c := r.Health.Condition()

@@ -25,6 +25,9 @@ type Record struct {
 	// Uptime is for how long its process has run; 0 from releases before 0.10.0.
 	Uptime time.Duration `json:",omitempty"`
 
+	// Format is that of its data directory; 0 from releases before 0.14.0.
+	Format int `json:",omitempty"`
+
 	// Incompatible explains, by name, why a member is incompatible: no common protocol version, or a
 	// refused certificate. It also lists other clusters that this node has met.
 	Incompatible map[string]string `json:"Apart,omitempty"`

@@ -131,6 +131,8 @@ type Member struct {
 	IgnoredZone   string `reply:"ignored-zone"`
 
 	OneWay bool `reply:"one-way"` // it reaches the node that was asked, which cannot reach it
+
+	Format int `reply:"data-format"` // 0: not known
 }
 
 // HeldHints are the hints that a member keeps for one owner.
