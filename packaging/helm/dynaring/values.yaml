@@ -8,9 +8,17 @@ replicas: 3
 # cluster. It cannot be changed after the installation.
 copies: 3
 
+# What a parent chart sets for all its parts. Keys that are meant for other charts are allowed here.
+global:
+  imageRegistry: ""          # in place of image.registry
+  imagePullSecrets: []       # besides image.pullSecrets
+  storageClass: ""           # unless persistence.storageClass is set; defaultStorageClass works too
+
 image:
+  registry: ""               # or put it into the repository
   repository: dynaring
   tag: ""                    # default: the chart's appVersion
+  digest: ""                 # sha256:…, in place of the tag
   pullPolicy: IfNotPresent
   pullSecrets: []            # names of Secrets
 
@@ -40,12 +48,22 @@ site:
 cacheMiB: 256
 resources:
   requests:
-    cpu: 250m
+    cpu: 250m                # or the CPU limit, if you set a lower one
 
-# Each pod's volume. Kubernetes lets no upgrade change these: resize the claims themselves.
+# Each pod's volume. Kubernetes lets an upgrade change these only after
+# `kubectl delete statefulset NAME --cascade=orphan`, and then only for new claims: see the manual.
 persistence:
+  enabled: true              # false: a pod's data go with the pod, and the next one copies them from the others
   size: 10Gi
-  storageClass: ""           # default: the cluster's
+  storageClass: ""           # default: the cluster's; "-": none
+  labels: {}
+  annotations: {}
+
+# By default the claims outlast `helm uninstall`, and the pods that are scaled away.
+persistentVolumeClaimRetentionPolicy:
+  enabled: false
+  whenDeleted: Retain        # Delete: `helm uninstall` deletes all data
+  whenScaled: Retain         # Delete is refused
 
 # More flags of `dynaring serve`, without their dashes; a list repeats a flag. Secrets (see `auth`
 # and `extraEnv`) and the flags that the chart sets itself are refused. For example:
@@ -56,23 +74,36 @@ persistence:
 config: {}
 
 auth:
+  # With false, clients need no password. That is refused for a Service that other networks reach.
+  enabled: true
+  # The password of the generated Secret. Default: a random one. The manual says how to change it.
+  password: ""
   # A Secret with the keys `password` and `cluster-secret`, and `cluster-secret-also` during a
-  # rotation. Restart the pods after changing it.
+  # rotation. Restart the pods after changing it. If it has only a password, the cluster secret is
+  # that of the generated Secret.
   #
   # Without it, `helm install` generates a Secret, which upgrades and `helm uninstall` keep.
   # Argo CD and `helm template` cannot read that back, so they need an existing Secret. (The
   # generated one is immutable: Kubernetes refuses the new values that they would render.)
   existingSecret: ""
+  existingSecretPasswordKey: ""  # its key for the password, if that is not `password`
   # Who runs the hook and `kubectl exec POD -- dynaring …`. Change it if you restrict the default
   # user; the hook needs +dcluster.
   operator:
     user: default
     passwordKey: password    # in that Secret
 
-# The Service for clients. Any node answers for any key, so it survives the loss of any pod.
+# The Service for clients. Any node answers for any key.
 service:
   type: ClusterIP
   annotations: {}
+  loadBalancerSourceRanges: []
+
+# Admits only this release's pods to the ports between nodes, unless there are several sites.
+networkPolicy:
+  enabled: false
+  allowExternal: true        # false: clients need the label NAME-client: "true", in this namespace
+  extraIngress: []
 
 # Clients of Redis Cluster and of Sentinel also begin at that Service. They are then sent to the
 # pods' own DNS names, so they must run inside Kubernetes.
@@ -158,8 +189,17 @@ minReadySeconds: 15
 skipPreflight: false
 
 serviceAccount:
+  create: true
+  name: ""                   # default: NAME, or `default` if none is created
   annotations: {}            # such as eks.amazonaws.com/role-arn
 
+# Each takes initialDelaySeconds, periodSeconds, timeoutSeconds, successThreshold and
+# failureThreshold. The first two also take `enabled: false`.
+startupProbe: {}
+livenessProbe: {}
+readinessProbe: {}
+
+commonLabels: {}             # of all objects but the claims
 podLabels: {}
 podAnnotations: {}
 priorityClassName: ""
@@ -167,6 +207,8 @@ affinity: {}
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
+initContainers: []
+sidecars: []
 
 # The remaining values apply to the hooks' pods too.
 nodeSelector: {}
@@ -191,3 +233,4 @@ securityContext:
 hook:
   podLabels: {}
   podAnnotations: {}         # such as one that keeps a service mesh's sidecar out
+  resources: {}              # default: 64Mi, and a CPU limit of 100m if the nodes have one

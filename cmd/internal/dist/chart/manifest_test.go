@@ -19,6 +19,7 @@ const (
 
 	release   = "dynaring"
 	namespace = "shop"
+	domain    = namespace + ".svc.cluster.local"
 )
 
 // object has those fields of Kubernetes's objects that the tests use.
@@ -28,22 +29,17 @@ type object struct {
 	Data     map[string]string // of a ConfigMap or a Secret
 	Spec     struct {
 		// Of a StatefulSet or a Job.
-		Replicas             int
-		ServiceName          string `yaml:"serviceName"`
-		BackoffLimit         int    `yaml:"backoffLimit"`
-		Template             podTemplate
-		VolumeClaimTemplates []struct{ Metadata metadata } `yaml:"volumeClaimTemplates"`
+		Replicas int
+		Template podTemplate
 
 		// Of a Service.
-		Selector                 map[string]any
-		PublishNotReadyAddresses bool `yaml:"publishNotReadyAddresses"`
-		Ports                    []struct {
+		Selector map[string]any
+		Ports    []struct {
 			Port       int
 			TargetPort string `yaml:"targetPort"`
 		}
 
-		Endpoints []endpoint // of a ServiceMonitor
-		Groups    []any      // of a PrometheusRule
+		Groups []any // of a PrometheusRule
 	}
 }
 
@@ -56,28 +52,16 @@ type podTemplate struct {
 	Metadata metadata
 	Spec     struct {
 		Containers []container
-		Volumes    []volume
 	}
 }
 
 type container struct {
 	Args  []string
-	Env   []envVar
+	Image string
 	Ports []struct {
 		Name          string
 		ContainerPort int `yaml:"containerPort"`
 	}
-	StartupProbe   probe `yaml:"startupProbe"`
-	LivenessProbe  probe `yaml:"livenessProbe"`
-	ReadinessProbe probe `yaml:"readinessProbe"`
-	VolumeMounts   []struct {
-		Name      string
-		MountPath string `yaml:"mountPath"`
-		ReadOnly  bool   `yaml:"readOnly"`
-	} `yaml:"volumeMounts"`
-	SecurityContext struct {
-		ReadOnlyRootFilesystem bool `yaml:"readOnlyRootFilesystem"`
-	} `yaml:"securityContext"`
 	Resources struct{ Requests, Limits map[string]string }
 }
 
@@ -91,46 +75,13 @@ func (c container) portNumber(name string) int {
 	return 0
 }
 
-type envVar struct {
-	Name, Value string
-	ValueFrom   struct {
-		FieldRef *struct {
-			FieldPath string `yaml:"fieldPath"`
-		} `yaml:"fieldRef"`
-		SecretKeyRef    *keyRef `yaml:"secretKeyRef"`
-		ConfigMapKeyRef *keyRef `yaml:"configMapKeyRef"`
-	} `yaml:"valueFrom"`
-}
-
-type keyRef struct {
-	Name, Key string
-	Optional  bool
-}
-
-type probe struct {
-	HTTPGet struct{ Path, Port string } `yaml:"httpGet"`
-}
-
-type volume struct {
-	Name   string
-	Secret *struct {
-		SecretName string `yaml:"secretName"`
-		Optional   bool
-		Items      []struct{ Key, Path string }
+func selects(service object, p podTemplate) bool {
+	for label, value := range service.Spec.Selector {
+		if p.Metadata.Labels[label] != value {
+			return false
+		}
 	}
-	PersistentVolumeClaim *struct {
-		ClaimName string `yaml:"claimName"`
-	} `yaml:"persistentVolumeClaim"`
-}
-
-type endpoint struct {
-	Port, Path, Scheme string
-	BasicAuth          struct{ Username, Password keyRef } `yaml:"basicAuth"`
-	TLSConfig          struct {
-		ServerName string `yaml:"serverName"`
-		CA, Cert   struct{ Secret keyRef }
-		KeySecret  keyRef `yaml:"keySecret"`
-	} `yaml:"tlsConfig"`
+	return true
 }
 
 // manifest is what helm renders, by KIND/NAME.

@@ -16,6 +16,16 @@ var everything = []string{
 	"--set=backup.existingClaim=backups,monitoring.serviceMonitor.enabled=true",
 }
 
+// familiar has the values that users know from the charts of Redis and Valkey.
+var familiar = []string{
+	"--set=auth.existingSecret=redis,auth.existingSecretPasswordKey=redis-password,monitoring.serviceMonitor.enabled=true,http.auth=true",
+	"--set=global.imageRegistry=example.com,global.imagePullSecrets={pull},global.storageClass=fast,image.digest=sha256:" + strings.Repeat("0", 64),
+	"--set=commonLabels.team=shop,persistence.labels.a=claim-label,persistence.annotations.a=claim-annotation,serviceAccount.name=mine",
+	"--set=service.type=LoadBalancer,service.loadBalancerSourceRanges={192.0.2.0/24},networkPolicy.enabled=true,networkPolicy.extraIngress[0].ports[0].port=4711",
+	"--set=sidecars[0].name=my-sidecar,initContainers[0].name=my-init,readinessProbe.periodSeconds=17,hook.resources.limits.cpu=123m",
+	"--set=persistentVolumeClaimRetentionPolicy.enabled=true,persistentVolumeClaimRetentionPolicy.whenDeleted=Delete",
+}
+
 var monitoringFiles = []string{
 	"--set-file=monitoring.alerts=" + packagingDir + "/monitoring/alerts.yml",
 	"--set-file=monitoring.dashboard=" + packagingDir + "/monitoring/dashboard.json",
@@ -31,7 +41,11 @@ func TestLint(t *testing.T) {
 		{"--set=tls.clients.existingSecret=a,tls.clients.keepPlainPorts=true,tls.peers.existingSecret=b,tls.peers.transition=true"},
 		{"--set=backup.s3.url=s3://a/b,backup.s3.existingSecret=c,backup.s3.endpoint=https://s3.example.com,backup.schedule=0 3 * * *"},
 		{"--set=site.name=west,site.founder=a,site.join={a:7379},auth.existingSecret=b"},
-		{"--set=site=null"}, // as after --reuse-values from an older chart
+		familiar,
+		{"--set=auth.enabled=false,persistence.enabled=false,networkPolicy.enabled=true,networkPolicy.allowExternal=false"},
+		// As after --reuse-values from an older chart:
+		{"--set=site=null,global=null,networkPolicy=null,commonLabels=null,startupProbe=null,persistentVolumeClaimRetentionPolicy=null"},
+		{"--set=auth.enabled=null,auth.password=null,persistence.enabled=null,serviceAccount.create=null,hook.resources=null,image.digest=null"},
 		{"--set=image.pullSecrets={a},podLabels.a=b,podAnnotations.a=b,nodeSelector.a=b,tolerations[0].key=a,extraEnv[0].name=A"},
 	} {
 		if output, err := runHelm(t, append([]string{"lint", "--strict", chartDir}, flags...)...); err != nil {
@@ -51,6 +65,19 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"backup.s3.url=s3://a,backup.existingClaim=b": "not both",
 		"monitoring.alerts=alerts.yml":                "--set-file",
 		"monitoring.dashboard=dashboard.json":         "--set-file",
+
+		// These would lose data, open a port, or be ignored.
+		"auth.enabled=false,service.type=NodePort":                   "would open all data",
+		"auth.enabled=false,auth.password=a":                         "no client would be asked",
+		"auth.password=a,auth.existingSecret=b":                      "both give the password",
+		"auth.existingSecretPasswordKey=a":                           "needs auth.existingSecret",
+		"service.loadBalancerSourceRanges={192.0.2.0/24}":            "shuts nobody out",
+		"networkPolicy.allowExternal=false":                          "networkPolicy.enabled=true",
+		"readinessProbe.enabled=false":                               "leave it on",
+		"persistentVolumeClaimRetentionPolicy.whenScaled=Delete":     "kubectl scale",
+		"persistentVolumeClaimRetentionPolicy.whenDeleted=Delete":    "enabled=true",
+		"serviceAccount.create=false,serviceAccount.annotations.a=b": "serviceAccount.create=true",
+		"image.registry=a.example,image.repository=b.example/c":      "leave one out",
 	} {
 		if output, err := runHelm(t, "template", chartDir, "--set", values); err == nil || !strings.Contains(output, want) {
 			t.Errorf("%s: %v, %q; want an error with %q", values, err, output, want)
@@ -197,6 +224,85 @@ func TestMemoryFollowsTheCache(t *testing.T) {
 	} {
 		if got := render(t, "--set="+values).nodeContainer().Resources.Limits["memory"]; got != want {
 			t.Errorf("%s: the limit is %q, want %q", values, got, want)
+		}
+	}
+}
+
+func TestNoValueIsIgnored(t *testing.T) {
+	t.Parallel()
+	output, err := runHelm(t, append([]string{"template", chartDir}, familiar...)...)
+	check(t, err)
+	for _, want := range []string{
+		`key: "redis-password"`, "example.com/dynaring@sha256:000", "name: pull", `storageClassName: "fast"`, "team: shop", "claim-label",
+		"claim-annotation", `serviceAccountName: "mine"`, "192.0.2.0/24", "port: 4711", "my-sidecar", "my-init", "periodSeconds: 17", "cpu: 123m", "whenDeleted: Delete",
+	} {
+		if !strings.Contains(output, want) {
+			t.Errorf("the objects lack %s", want)
+		}
+	}
+	if strings.Contains(output, `key: "password"`) {
+		t.Error("some object reads the password from its default key")
+	}
+	for id, o := range render(t, familiar...) {
+		if o.Kind != "" && o.Metadata.Labels["team"] != "shop" {
+			t.Errorf("%s lacks the common label", id)
+		}
+	}
+}
+
+// Earlier charts had the registry in the repository, and ignored the global one.
+// Values that earlier charts have accepted cannot be refused, so the notes warn of those that do nothing.
+func TestHabitsOfOtherCharts(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		"persistence.storageClass=-":    `storageClassName: ""`,
+		"securityContext.enabled=false": "securityContext:\n            {}",
+		"tls.clients.authClients=yes":   "WARNING: clients need no certificates",
+		"backup.schedule=1h":            "WARNING: no backups",
+		"global.redis.password=a":       "WARNING: global.redis.password",
+	} {
+		for flag, isWanted := range map[string]bool{values: true, "podSecurityContext.enabled=true": false} {
+			output, err := runHelm(t, "install", release, chartDir, "--dry-run=client", "--set", flag)
+			if err != nil || strings.Contains(output, want) != isWanted || strings.Contains(output, "enabled: ") {
+				t.Errorf("with %s, %q is wanted: %v; error %v:\n%s", flag, want, isWanted, err, output)
+			}
+		}
+	}
+}
+
+func TestRepositoryKeepsItsRegistry(t *testing.T) {
+	t.Parallel()
+	m := render(t, "--set=global.imageRegistry=a.example,image.repository=b.example:5000/dynaring,image.tag=x")
+	if got := m.nodeContainer().Image; got != "b.example:5000/dynaring:x" {
+		t.Errorf("the image is %s", got)
+	}
+}
+
+// Kubernetes refuses a request above its limit, and under a quota a pod without a limit.
+func TestCPULimit(t *testing.T) {
+	t.Parallel()
+	for limit, request := range map[string]string{"100m": "100m", "0.2": "0.2", "2": "250m"} {
+		m := render(t, "--set=resources.limits.cpu="+limit)
+		if got := m.nodeContainer().Resources.Requests["cpu"]; got != request {
+			t.Errorf("with a limit of %s, the request is %s", limit, got)
+		}
+		for id, o := range m {
+			if o.Kind == "Job" && o.Spec.Template.Spec.Containers[0].Resources.Limits["cpu"] == "" {
+				t.Errorf("%s has no CPU limit", id)
+			}
+		}
+	}
+}
+
+// A hook must give an image only commands that it is known to have.
+func TestCheckFitsTheImage(t *testing.T) {
+	t.Parallel()
+	for tag, want := range map[string]string{"": "check", "v1.2.3-mine": "check", "0.13.0": "serve", "a1b2c3": "serve"} {
+		m := render(t, "--set=config.durability=one,image.tag="+tag)
+		args := m["Job/dynaring-check"].Spec.Template.Spec.Containers[0].Args
+		_, checksRollbacks := m["Job/dynaring-rollback"]
+		if args[0] != want || !slices.Contains(args, "--durability=one") || slices.Contains(args, "--help") == checksRollbacks || checksRollbacks != (want == "check") {
+			t.Errorf("with the tag %q, the hook runs %q, and the one for rollbacks exists: %v", tag, args, checksRollbacks)
 		}
 	}
 }

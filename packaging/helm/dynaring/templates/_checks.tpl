@@ -12,6 +12,7 @@ flag that the chart sets itself. No message quotes a value.
   "^(join|advertise-host)$" "clusterDomain"
   "^site$" "site.name"
   "^data-dir$" "persistence"
+  "^protected-mode$" "auth.enabled"
   "^http-auth$" "http.auth"
   "^(tls-)?cluster-addr$" "clusterView.enabled"
   "^(tls-)?sentinel-" "sentinel"
@@ -70,13 +71,11 @@ kernel would kill the node once the cache fills. Above that, the node's own warn
 */}}
 {{- define "dynaring.checkMemory" -}}
 {{- $limit := dig "limits" "memory" "" .Values.resources | default "" | toString -}}
-{{- $number := regexFind "^[0-9.]+([eE][-+]?[0-9]+)?" $limit -}}
-{{- $units := dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 -}}
-{{- $unit := get $units (trimPrefix $number $limit) -}}
-{{- if and $number $unit -}}
+{{- $bytes := include "dynaring.quantity" $limit | float64 -}}
+{{- if $bytes -}}
   {{- $cache := int .Values.cacheMiB -}}
   {{- $need := min (add (div (mul 5 $cache) 4) 208) (add (div (mul 7 $cache) 4) 144) -}}
-  {{- if lt (divf (mulf (float64 $number) $unit) 1048576) (divf (mul 2 $need) 3) -}}
+  {{- if lt (divf $bytes 1048576) (divf (mul 2 $need) 3) -}}
     {{- fail (printf "resources.limits.memory is %s, but with cacheMiB %d a node needs %dMi: raise the limit, or lower cacheMiB" $limit $cache $need) -}}
   {{- end -}}
 {{- end -}}

@@ -1,3 +1,8 @@
+{{/*
+After --reuse-values, the values are those of the earlier chart. So each value that a release has
+added is read with its default, as by dig.
+*/}}
+
 {{/* The name of the StatefulSet. Its length leaves room for the suffixes of other objects. */}}
 {{- define "dynaring.name" -}}
 {{- $name := contains "dynaring" .Release.Name | ternary .Release.Name (print .Release.Name "-dynaring") -}}
@@ -20,12 +25,22 @@
 {{ include "dynaring.name" . }}-headless.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
-{{- define "dynaring.secretName" -}}
-{{ .Values.auth.existingSecret | default (include "dynaring.name" .) }}
+{{/* The StatefulSet as Kubernetes has it now, in JSON; empty before the installation, and under Argo CD. */}}
+{{- define "dynaring.live" -}}
+{{ lookup "apps/v1" "StatefulSet" .Release.Namespace (include "dynaring.name" .) | toJson }}
 {{- end }}
 
-{{- define "dynaring.image" -}}
-{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- define "dynaring.serviceAccountName" -}}
+{{- $created := dig "create" true .Values.serviceAccount -}}
+{{ .Values.serviceAccount.name | default ($created | ternary (include "dynaring.name" .) "default") }}
+{{- end }}
+
+{{/* The number in a quantity such as 250m or 1Gi, as bytes or cores; 0 if there is none. */}}
+{{- define "dynaring.quantity" -}}
+{{- $text := . | default "" | toString -}}
+{{- $number := regexFind "^[0-9.]+([eE][-+]?[0-9]+)?" $text -}}
+{{- $units := dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "Pi" 1125899906842624 -}}
+{{- mulf (float64 $number) (get $units (trimPrefix $number $text) | default 0) -}}
 {{- end }}
 
 {{- define "dynaring.releaseLabels" -}}
@@ -40,10 +55,10 @@ app.kubernetes.io/component: node
 {{- end }}
 
 {{- define "dynaring.labels" -}}
-{{ include "dynaring.releaseLabels" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
+{{- $own := dict "app.kubernetes.io/version" .Chart.AppVersion "app.kubernetes.io/managed-by" .Release.Service
+  "helm.sh/chart" (printf "%s-%s" .Chart.Name (.Chart.Version | replace "+" "_")) -}}
+{{- $common := omit (.Values.commonLabels | default dict) "app.kubernetes.io/component" -}}
+{{ merge (include "dynaring.releaseLabels" . | fromYaml) $own $common | toYaml }}
 {{- end }}
 
 {{/* The ports for clients, as a YAML list. Each has a name, a number, its flag, and whether it is on. */}}
@@ -83,7 +98,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
   valueFrom:
     secretKeyRef:
       name: {{ include "dynaring.secretName" .root | quote }}
-      key: {{ $values.auth.operator.passwordKey | quote }}
+      key: {{ include "dynaring.passwordKey" (list .root $values.auth.operator.passwordKey) }}
       optional: true
 {{- if $values.tls.clients.existingSecret }}
 - name: DYNARING_SNI
@@ -103,12 +118,13 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{- define "dynaring.podSpec" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
-securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
-{{- with .Values.image.pullSecrets }}
-imagePullSecrets:
-  {{- range . }}
-  - name: {{ quote . }}
-  {{- end }}
+securityContext: {{- include "dynaring.securityContext" .Values.podSecurityContext | nindent 2 }}
+{{- $pullSecrets := list }}
+{{- range concat (.Values.image.pullSecrets | default list) ((.Values.global | default dict).imagePullSecrets | default list) }}
+{{- $pullSecrets = append $pullSecrets (kindIs "string" . | ternary (dict "name" .) .) }}
+{{- end }}
+{{- with uniq $pullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- with .Values.nodeSelector }}
 nodeSelector: {{- toYaml . | nindent 2 }}
@@ -116,4 +132,10 @@ nodeSelector: {{- toYaml . | nindent 2 }}
 {{- with .Values.tolerations }}
 tolerations: {{- toYaml . | nindent 2 }}
 {{- end }}
+{{- end }}
+
+{{/* A security context. Other charts give it a key `enabled`, which Kubernetes does not know. */}}
+{{- define "dynaring.securityContext" -}}
+{{- $context := . | default dict -}}
+{{- dig "enabled" true $context | ternary (omit $context "enabled") dict | toYaml -}}
 {{- end }}

@@ -1,5 +1,5 @@
 {{/*
-The Job of a hook, which runs `dynaring cluster` with the command .name against the Service. .root is
+The Job of a hook, which runs `dynaring` with .args, against the Service unless it .isOffline. .root is
 the chart, .events are Helm's, and .args and .env are lists. Lower .weights run first.
 
 Argo CD also runs hooks before the installation, so all that they refer to is optional.
@@ -24,7 +24,7 @@ spec:
   template:
     metadata:
       {{- $labels := set (include "dynaring.releaseLabels" . | fromYaml) "app.kubernetes.io/component" "hook" }}
-      labels: {{- merge $labels .Values.hook.podLabels | toYaml | nindent 8 }}
+      labels: {{- merge $labels .Values.hook.podLabels (.Values.commonLabels | default dict) | toYaml | nindent 8 }}
       {{- with .Values.hook.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -35,16 +35,21 @@ spec:
         - name: {{ $hook.name }}
           image: {{ include "dynaring.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: {{- concat (list "cluster" $hook.name) $hook.args | toYaml | nindent 12 }}
+          args: {{- $hook.args | toYaml | nindent 12 }}
           env:
             {{- with $hook.env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
+            {{- if not $hook.isOffline }}
             {{- include "dynaring.operatorEnv" (dict "root" . "host" (include "dynaring.host" .)) | nindent 12 }}
-          resources:
-            requests: {cpu: 10m, memory: 64Mi}
-            limits: {memory: 64Mi}
-          securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
+            {{- end }}
+          {{- $resources := dict "requests" (dict "cpu" "10m" "memory" "64Mi") "limits" (dict "memory" "64Mi") }}
+          {{- /* Where the nodes have a CPU limit, a quota may demand one of every pod. */}}
+          {{- if dig "limits" "cpu" "" .Values.resources }}
+          {{- $resources = mergeOverwrite $resources (dict "requests" (dict "cpu" "100m") "limits" (dict "cpu" "100m")) }}
+          {{- end }}
+          resources: {{- .Values.hook.resources | default $resources | toYaml | nindent 12 }}
+          securityContext: {{- include "dynaring.securityContext" .Values.securityContext | nindent 12 }}
           terminationMessagePolicy: FallbackToLogsOnError
       {{- with .Values.tls.clients.existingSecret }}
           volumeMounts:

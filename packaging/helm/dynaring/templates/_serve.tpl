@@ -50,6 +50,9 @@ so that it never founds a cluster of its own.
 {{- if .Values.sentinel.enabled }}
 - {{ print "--sentinel-name=" .Values.sentinel.masterName | quote }}
 {{- end }}
+{{- if not (dig "enabled" true .Values.auth) }}
+- --protected-mode=no
+{{- end }}
 {{- if .Values.http.auth }}
 - --http-auth
 {{- end }}
@@ -107,6 +110,11 @@ that clients have not read, and some memory for each connection.
 {{- if not (or (dig "requests" "memory" "" $resources) (dig "limits" "memory" "" $resources)) -}}
 {{- $memory := printf "%dMi" (add (mul 3 .Values.cacheMiB) 256) -}}
 {{- $resources = merge $resources (dict "requests" (dict "memory" $memory) "limits" (dict "memory" $memory)) -}}
+{{- end -}}
+{{- /* Kubernetes refuses a request above the limit, and the request may be only our default. */ -}}
+{{- $cpuLimit := dig "limits" "cpu" "" $resources -}}
+{{- if and $cpuLimit (eq (dig "requests" "cpu" "" $resources | toString) "250m") (lt (include "dynaring.quantity" $cpuLimit | float64) 0.25) -}}
+{{- $_ := set $resources.requests "cpu" $cpuLimit -}}
 {{- end -}}
 {{- include "dynaring.checkMemory" . -}}
 {{- toYaml $resources -}}

@@ -25,7 +25,7 @@ spec:
       {{- if .Values.http.auth }}
       basicAuth:
         username: {name: {{ $name }}-metrics, key: user}
-        password: {name: {{ include "dynaring.secretName" . | quote }}, key: {{ quote $monitor.passwordKey }}}
+        password: {name: {{ include "dynaring.secretName" . | quote }}, key: {{ include "dynaring.passwordKey" (list . $monitor.passwordKey) }}}
       {{- with .Values.tls.clients.existingSecret }}
       scheme: https
       tlsConfig:

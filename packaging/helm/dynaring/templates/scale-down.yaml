@@ -1,10 +1,10 @@
 {{- $name := include "dynaring.name" . }}
-{{- $args := list $name (print "--replicas=" (int .Values.replicas)) "--yes" }}
+{{- $args := list "cluster" "scale-down" $name (print "--replicas=" (int .Values.replicas)) "--yes" }}
 {{- /*
 An upgrade that deletes no pod must be able to mend a cluster that is down. After kubectl scale, there
 are more pods than the ConfigMap says.
 */}}
-{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 }}
+{{- $live := include "dynaring.live" . | fromJson | dig "spec" "replicas" 0 }}
 {{- $noted := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-size") | dig "data" "replicas" 0 }}
 {{- if le (int $live) (max (int $noted) (int .Values.replicas)) }}
 {{- $args = append $args "--skip-unreachable" }}

@@ -1,9 +1,15 @@
-{{- if not .Values.auth.existingSecret -}}
-{{- $kept := (lookup "v1" "Secret" .Release.Namespace (include "dynaring.name" .)).data | default dict -}}
+{{- include "dynaring.checkAuth" . -}}
+{{- $name := include "dynaring.name" . -}}
+{{- if and (eq $name (include "dynaring.clusterSecretName" .)) (ne $name .Values.auth.existingSecret) -}}
+{{- $kept := (lookup "v1" "Secret" .Release.Namespace $name).data | default dict -}}
+{{- $given := dict "password" (.Values.auth.password | default "" | b64enc) -}}
+{{- if and $given.password $kept.password (ne $given.password $kept.password) -}}
+{{- fail (printf "auth.password is not the password in the Secret %s, which cannot be changed: see \"Change the password\" in docs/operate/kubernetes.md" $name) -}}
+{{- end -}}
 apiVersion: v1
 kind: Secret
 metadata:
-  name: {{ include "dynaring.name" . }}
+  name: {{ $name }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "dynaring.labels" . | nindent 4 }}
   annotations:
@@ -13,6 +19,6 @@ metadata:
 immutable: true
 data:
   {{- range list "password" "cluster-secret" }}
-  {{ . }}: {{ get $kept . | default (randAlphaNum 32 | b64enc) | quote }}
+  {{ . }}: {{ get $kept . | default (get $given .) | default (randAlphaNum 32 | b64enc) | quote }}
   {{- end }}
 {{- end }}

@@ -10,6 +10,12 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
+  {{- with .Values.service.loadBalancerSourceRanges }}
+  {{- if ne $.Values.service.type "LoadBalancer" }}
+  {{- fail "service.loadBalancerSourceRanges shuts nobody out unless service.type is LoadBalancer" }}
+  {{- end }}
+  loadBalancerSourceRanges: {{- toYaml . | nindent 4 }}
+  {{- end }}
   selector: {{- include "dynaring.selector" . | nindent 4 }}
   ports:
     {{- range include "dynaring.clientPorts" . | fromYamlArray }}

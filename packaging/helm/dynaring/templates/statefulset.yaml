@@ -1,6 +1,9 @@
 {{- if lt (int .Values.replicas) (int .Values.copies) }}
 {{- fail (printf "replicas is %d, but the cluster keeps %d copies of each key: set replicas to %[2]d or more. For a smaller cluster, install a new one with fewer copies" (int .Values.replicas) (int .Values.copies)) }}
-{{- end -}}
+{{- end }}
+{{- include "dynaring.checkVolumes" . }}
+{{- include "dynaring.checkDowngrade" . }}
+{{- $isPersistent := dig "enabled" true .Values.persistence -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -18,20 +21,23 @@ spec:
     matchLabels: {{- include "dynaring.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- merge (include "dynaring.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      labels: {{- merge (include "dynaring.selector" . | fromYaml) .Values.podLabels (.Values.commonLabels | default dict) | toYaml | nindent 8 }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
       {{- include "dynaring.podSpec" . | nindent 6 }}
-      serviceAccountName: {{ include "dynaring.name" . }}
+      serviceAccountName: {{ include "dynaring.serviceAccountName" . | quote }}
       terminationGracePeriodSeconds: 60
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ quote . }}
       {{- end }}
-      {{- with .Values.affinity }}
-      affinity: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      # The scheduler ignores both constraints below for a machine without a zone label. This spreads the pods all the same.
+      {{- $sameHost := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "dynaring.selector" . | fromYaml)) }}
+      {{- $affinity := deepCopy (.Values.affinity | default dict) }}
+      {{- $preferred := "preferredDuringSchedulingIgnoredDuringExecution" }}
+      {{- $terms := append (get ($affinity.podAntiAffinity | default dict) $preferred | default list) (dict "weight" 100 "podAffinityTerm" $sameHost) }}
+      affinity: {{- mergeOverwrite $affinity (dict "podAntiAffinity" (dict $preferred $terms)) | toYaml | nindent 8 }}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -43,6 +49,9 @@ spec:
           whenUnsatisfiable: {{ .Values.spread.hosts }}
           labelSelector:
             matchLabels: {{- include "dynaring.selector" . | nindent 14 }}
+      {{- with .Values.initContainers }}
+      initContainers: {{- toYaml . | nindent 8 }}
+      {{- end }}
       containers:
         - name: dynaring
           image: {{ include "dynaring.image" . | quote }}
@@ -59,10 +68,12 @@ spec:
               valueFrom:
                 fieldRef: {fieldPath: {{ quote . }}}
             {{- end }}
-            {{- $secret := include "dynaring.secretName" . | quote }}
+            {{- if dig "enabled" true .Values.auth }}
             - name: DYNARING_REQUIREPASS
               valueFrom:
-                secretKeyRef: {name: {{ $secret }}, key: password}
+                secretKeyRef: {name: {{ include "dynaring.secretName" . | quote }}, key: {{ include "dynaring.passwordKey" (list . "password") }}}
+            {{- end }}
+            {{- $secret := include "dynaring.clusterSecretName" . | quote }}
             - name: DYNARING_CLUSTER_SECRET
               valueFrom:
                 secretKeyRef: {name: {{ $secret }}, key: cluster-secret}
@@ -90,25 +101,7 @@ spec:
             - {name: http, containerPort: 8379}
             - {name: peer, containerPort: 16379}
             - {name: gossip, containerPort: 7379}
-          # Replaying the log after a crash takes as long as it takes: a restart would only begin it
-          # again. So the liveness probe is held off for up to a day.
-          startupProbe:
-            httpGet: {path: /health, port: http}
-            periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 43200
-          # /health fails only with the disk, not while the node waits for peers or for its data.
-          livenessProbe:
-            httpGet: {path: /health, port: http}
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
-          # A new pod is ready when the other nodes reach it, and it has the writes that it has missed.
-          readinessProbe:
-            httpGet: {path: "/ready?rollout", port: http}
-            periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 2
+          {{- include "dynaring.probes" . | nindent 10 }}
           {{- if semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version }}
           # The node serves on until the Service has stopped sending it new connections.
           lifecycle:
@@ -116,7 +109,7 @@ spec:
               sleep: {seconds: 5}
           {{- end }}
           resources: {{- include "dynaring.resources" . | nindent 12 }}
-          securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
+          securityContext: {{- include "dynaring.securityContext" .Values.securityContext | nindent 12 }}
           terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:
             - {name: data, mountPath: /var/lib/dynaring}
@@ -132,7 +125,14 @@ spec:
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
+        {{- with .Values.sidecars }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       volumes:
+        {{- if not $isPersistent }}
+        - name: data
+          emptyDir: {}
+        {{- end }}
         # `dynaring restore` spools large keys there.
         - name: tmp
           emptyDir: {}
@@ -149,17 +149,12 @@ spec:
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-  # Kubernetes retains the claims, also of pods that are scaled away.
+  {{- if $isPersistent }}
+  {{- with .Values.persistentVolumeClaimRetentionPolicy }}
+  {{- if .enabled }}
+  persistentVolumeClaimRetentionPolicy: {{- omit . "enabled" | toYaml | nindent 4 }}
+  {{- end }}
+  {{- end }}
   volumeClaimTemplates:
-    - apiVersion: v1
-      kind: PersistentVolumeClaim
-      metadata:
-        name: data
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.persistence.storageClass }}
-        storageClassName: {{ quote . }}
-        {{- end }}
-        resources:
-          requests:
-            storage: {{ .Values.persistence.size | quote }}
+    - {{- include "dynaring.claim" . | nindent 6 }}
+  {{- end }}
