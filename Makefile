@@ -33,8 +33,12 @@ export GOFLAGS := $(shell go env GOFLAGS) -pgo=off -trimpath -gcflags=all=-dwarf
 # Compilers and tests allocate much and keep little, so rarer garbage collection saves time.
 ROOMY := GOGC=400 GOMEMLIMIT=2GiB
 
+# $(call describe,CONDITION) lists the targets that meet a condition of awk.
+describe = awk -F':.*\#\# ' -v first='^(run|build|test|test-medium|lint|dist|headline|clean)$$' '/^[a-z-]+:.*\#\# / && $(1) {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+
 help: ## List the targets
-	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@echo 'To begin with:'; $(call describe,$$1 ~ first)
+	@echo; echo 'For particular changes, and for releases:'; $(call describe,$$1 !~ first)
 
 BUILD := go build -pgo=auto -gcflags=all= -ldflags '-X main.version=$(VERSION)'
 
@@ -100,8 +104,14 @@ release-check: ## Say whether this commit, once it has passed CI, can be release
 test-console: ## Only the console, in headless Chromium
 	$(call test,-C cmd/internal/browser ./...)
 
-test-release: dist ## Run the real image, and install, upgrade and remove the real .deb in a fresh Debian: needs root, mmdebstrap and systemd-nspawn
-	DYNARING_TEST_IMAGE=$$(echo '$(CURDIR)'/dist/*_image_$$(go env GOARCH).tar) $(call test,-C $(DIST) ./...)
+test-release: dist ## Install, upgrade and remove the real .deb in a fresh Debian: needs root, mmdebstrap and systemd-nspawn
+	$(call test,-C $(DIST) ./...)
+
+# A variable named KUBECONFIG would come from the environment, and with it somebody's production cluster.
+test-kubernetes: PLATFORMS := linux/$(shell go env GOARCH)
+test-kubernetes: deps dist ## Run the real image with the chart on real Kubernetes, and with Compose (ONLY some tests): needs root and cgroup v1, or CLUSTER=KUBECONFIG and LOAD='kind load image-archive'
+	DYNARING_TEST_CLUSTER='$(or $(abspath $(CLUSTER)),lab)' DYNARING_TEST_LOAD='$(LOAD)' DYNARING_TEST_IMAGE=$$(echo '$(CURDIR)'/dist/*_image_$$(go env GOARCH).tar) \
+	  go test -C $(DIST) -vet=off -count=1 -v -timeout 2h -p 1 -parallel 3 -run '$(ONLY)' ./kubernetes ./compose
 
 CORE := ./coordinator ./coordinator/txn ./coordinator/quorum ./replica ./ring/peer
 # Under the race detector, a store is over ten times slower. So of the two packages whose tests open many, only the tests
@@ -127,7 +137,8 @@ lint: ## gofmt, go vet and staticcheck
 	export $(ROOMY); for module in . $(MODULES); do (cd $$module; go vet ./...; '$(CURDIR)/bin/staticcheck' ./...); done
 
 CLIENTS := testdata/clients
-lint-clients: ## javac's warnings, ruff and mypy, for the drivers of make clients: needs make deps
+lint-clients: ## javac's warnings, ruff, mypy and shellcheck, for the drivers of make clients and the lab: needs make deps
+	shellcheck $(DIST)/lab/lab.sh
 	javac -Xlint:all -Werror -proc:none -cp 'bin/clients/java/*' -d bin/clients/classes $(CLIENTS)/java/*/*.java $(CLIENTS)/examples/*.java
 	for check in check 'format --diff'; do bin/clients/py/bin/ruff $$check --no-cache $(CLIENTS)/py/libraries.py; done
 	bin/clients/py/bin/mypy --strict --allow-untyped-calls --cache-dir bin/clients/mypy $(CLIENTS)/py/libraries.py

@@ -26,6 +26,7 @@ x-node: &node
     # A client of a published port comes from another machine, and so needs a password.
     DYNARING_REQUIREPASS: ${DYNARING_REQUIREPASS:-dynaring}
     DYNARING_PASS: ${DYNARING_REQUIREPASS:-dynaring} # for `docker compose exec`
+    DYNARING_ADDR_MODE: standalone # or clients that detect a cluster follow names that only containers resolve
     DYNARING_CACHE: 128MiB # each node then needs up to 368 MiB, or 688 MiB during a large request
     DYNARING_REQUEST_MEMORY: 384MiB # enough for a value of 16 MiB; the nodes share one machine
   healthcheck:

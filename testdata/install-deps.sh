@@ -41,7 +41,9 @@ debian ruby-sidekiq has sidekiq
 debian groff-base has groff
 debian systemd has systemd-analyze
 debian systemd-container has systemd-nspawn
-for program in chromium gcc git mmdebstrap npm openssl rpm ruby strace zsh; do debian $program has $program; done
+for program in chromium gcc git mmdebstrap npm openssl rpm ruby shellcheck strace zsh; do debian $program has $program; done
+debian iproute2 has ip
+debian nftables has nft
 
 sudo=
 [ "$(id -u)" = 0 ] || sudo=sudo

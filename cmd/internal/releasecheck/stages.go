@@ -41,16 +41,17 @@ func planStages(dir string, seed uint64) ([]stage, error) {
 	}
 	const m = time.Minute
 	return []stage{
-		{name: "build", budget: 14 * m, processes: 1, steps: p.builds()},
+		{name: "build", budget: 13 * m, processes: 1, steps: p.builds()},
 		{name: "long", budget: 24 * m, processes: 2, steps: p.longTests()},
-		{name: "seeds", budget: 14 * m, processes: 2, steps: p.newSeeds(0, 1), further: p.newSeeds(1, 100), fillTime: 10 * m},
+		{name: "seeds", budget: 13 * m, processes: 2, steps: p.newSeeds(0, 1), further: p.newSeeds(1, 100), fillTime: 10 * m},
 		{name: "blackbox", budget: 20 * m, processes: 1, steps: p.blackboxTests()},
 		{name: "gray", budget: 6 * m, processes: 1, steps: p.grayFaults()},
-		{name: "regress", budget: 12 * m, processes: 1, steps: []step{makeTarget("regress")}},
+		{name: "regress", budget: 10 * m, processes: 1, steps: []step{makeTarget("regress")}},
 		{name: "race", budget: 8 * m, processes: 1, steps: raceTests()},
 		{name: "mutants", budget: 12 * m, processes: 2, steps: mutants},
-		{name: "packages", budget: 10 * m, processes: 1, steps: []step{
+		{name: "packages", budget: 14 * m, processes: 1, steps: []step{
 			makeTarget("test-release", "PLATFORMS=linux/"+runtime.GOARCH), makeTarget("lint-darwin"),
+			makeTarget("test-kubernetes", "ONLY=Basics|Scale|Refused|Compose"),
 		}},
 	}, nil
 }
