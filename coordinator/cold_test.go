@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command/proto"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -70,38 +69,6 @@ func TestColdKeyIsReadOnce(t *testing.T) {
 			if own, others = rowsRead("n1")-own, rowsRead("n2")+rowsRead("n3")-others; own == 0 || others > 0 {
 				t.Errorf("%s: the coordinator has read %d rows, and the other owners %d", format, own, others)
 			}
-		}
-	})
-}
-
-// A forwarded command on a cold key needs no quorum read, unless its leader has missed a write.
-func TestOriginsLeafSavesTheRead(t *testing.T) {
-	testenv.Medium(t)
-	t.Parallel()
-	withColdData(t, func(r *rig, send func(...string) string) {
-		var keys []string
-		for i := 0; len(keys) < 2; i++ {
-			if name := fmt.Sprint("k", i); r.list(name).Owners[0] == "n2" {
-				keys = append(keys, name)
-			}
-		}
-		r.setFate(func(_, to string, kind uint8) fate { return fate{loseRequest: to == "n2" && kind == peer.KindApply} })
-		send("SET " + keys[1] + " missed")
-		r.setFate(nil)
-		time.Sleep(time.Minute)
-		for from := coldKeys / 2; from < coldKeys; from += 50 {
-			send(commandsOn(from, 50, "GET k%d")...)
-			send(commandsOn(from, 50, "GET k%d")...) // these push the key out of the caches
-		}
-		if _, _, cached := r.nodes["n1"].replica.Digest(key(keys[1])); cached {
-			t.Fatal("the key is cached: the test shows nothing")
-		}
-		r.count(peer.KindRead)
-		if send("APPEND " + keys[0] + " !"); r.count(peer.KindRead) != 0 {
-			t.Error("the leader has asked for a key that it has as the origin does")
-		}
-		if got := send("APPEND " + keys[1] + " !"); got != ":7" {
-			t.Errorf("after a write that the leader has missed, the length is %s", got)
 		}
 	})
 }

@@ -13,9 +13,10 @@ import (
 // countingFeed counts the reports of all nodes.
 type countingFeed struct{ weak, sloppy, changes atomic.Int32 }
 
-func (f *countingFeed) WeakRead(uint16)     { f.weak.Add(1) }
-func (f *countingFeed) Events() wire.Events { return 0 }
-func (f *countingFeed) SloppyRead()         { f.sloppy.Add(1) }
+func (f *countingFeed) WeakRead(uint16)      { f.weak.Add(1) }
+func (f *countingFeed) HasSubscribers() bool { return true }
+func (f *countingFeed) Events() wire.Events  { return 0 }
+func (f *countingFeed) SloppyRead()          { f.sloppy.Add(1) }
 
 func (f *countingFeed) Report(n *wire.ChangeBatch) <-chan struct{} {
 	f.changes.Add(int32(len(n.Changes)))

@@ -162,6 +162,55 @@ func TestReadAcrossSlotsHasOneMoment(t *testing.T) {
 	})
 }
 
+// The values that were read all held at the start, whatever is written while the read waits for a peer.
+func TestLaterWritesRepeatNoRead(t *testing.T) {
+	ordered(t, func(r *rig, do func(*node, string) string, leader, second, third *node) {
+		other := r.keyLedBy(leader)
+		r.setFate(func(from, _ string, kind uint8) (f fate) {
+			if from == leader.name && kind == peer.KindRead {
+				f.delayReply = 100 * time.Millisecond
+			}
+			return f
+		})
+		var writer sync.WaitGroup
+		defer writer.Wait()
+		writer.Go(func() {
+			time.Sleep(20 * time.Millisecond)
+			do(leader, "SET k 1")
+			do(leader, "SET "+other+" 1")
+		})
+		began := time.Now()
+		if got := do(leader, "MGET k "+other); got != "0 0" || time.Since(began) >= 200*time.Millisecond {
+			t.Errorf("MGET sees %q after %v, want the old values after one round", got, time.Since(began))
+		}
+	})
+}
+
+// The copies of an INCR overtake those of the SET before it. That is no reason to restamp the SET, which its fence would
+// refuse by then: the origin would send it again, and so undo the INCR.
+func TestOvertakenSetRunsOnce(t *testing.T) {
+	t.Parallel()
+	for value, later := range map[string][]string{"7": {"INCR k"}, "text": {"SET k 7", "INCR k"}} {
+		t.Run(value, func(t *testing.T) {
+			ordered(t, func(r *rig, do func(*node, string) string, leader, second, third *node) {
+				r.delayFrom(leader, []*node{second, third}, peer.KindApply)
+				var setter sync.WaitGroup
+				setter.Go(func() { do(third, "SET k "+value+" EX 100") })
+				time.Sleep(20 * time.Millisecond)
+				r.setFate(nil)
+				for _, write := range later {
+					do(leader, write)
+				}
+				before := do(leader, "GET k")
+				setter.Wait()
+				if after := do(third, "GET k"); before != "8" || after != "8" {
+					t.Errorf("the key is %s before the SET's reply, and %s after it", before, after)
+				}
+			})
+		})
+	}
+}
+
 // A leader that is too busy hands a SET back. The next owner must not run it beside that leader's transaction.
 func TestHandedBackSetAcquiresLeadership(t *testing.T) {
 	ordered(t, func(r *rig, do func(*node, string) string, leader, second, third *node) {

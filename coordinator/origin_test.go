@@ -2,100 +2,15 @@ package coordinator
 
 import (
 	"slices"
-	"strconv"
-	"sync"
 	"testing"
-	"testing/cryptotest"
-	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 )
-
-// An owner that forwards an INCR sends its digest of the key. The leader skips the quorum read
-// if its own copy has all of that, and sees every acknowledged write if it is not.
-func TestOriginDigestSavesTheRead(t *testing.T) {
-	bubble(t, 3, Options{}, func(r *rig) {
-		owners := r.nodes["n1"].View().Ring.Lookup(key("k").Slot).Owners
-		first, other := owners[0], r.nodes[owners[1]]
-		incr := func(want string, reads int) {
-			t.Helper()
-			r.count(peer.KindRead)
-			if got, err := other.incr("k"); got != want || err != nil {
-				t.Errorf("INCR: %s, %v, want %s", got, err, want)
-			}
-			if n := r.count(peer.KindRead); n != reads {
-				t.Errorf("%d reads of other nodes, want %d", n, reads)
-			}
-			time.Sleep(time.Second)
-		}
-		time.Sleep(wire.MaxMessageAge)
-		incr("1", 0) // no node has led the slot before
-		if err := other.write(quorum.Write{Read: quorum.QuorumRead, Update: replica.Update{Key: key("k"), Operation: &always{Kind: replica.Incr, By: 0}}})[0].Err; err != nil {
-			t.Fatal(err)
-		}
-		incr("2", 1) // another node has just led the slot, so the digest may be stale
-		time.Sleep(wire.MaxMessageAge)
-		incr("3", 0)
-
-		// set writes a value by way of one owner, while another does not get its copy.
-		set := func(by *node, value, without string) {
-			t.Helper()
-			r.setFate(func(_, to string, kind uint8) (f fate) {
-				if to == without && kind == peer.KindApply {
-					f.refuse = peer.ErrUnreachable
-				}
-				return f
-			})
-			defer r.setFate(nil)
-			if _, err := by.set("k", value); err != nil {
-				t.Fatal(err)
-			}
-		}
-		set(other, "10", first)
-		incr("11", 1) // the first owner has not seen the 10
-		set(r.nodes[first], "20", other.name)
-		incr("21", 0) // this node has not, but the first owner knows the copy that it has
-		incr("22", 1) // the increment without the 20 is no copy that the first owner has had
-	})
-}
-
-// The origin's copy of a hot counter lacks the increments in flight. That costs no quorum read.
-func TestHotCounterNeedsNoRead(t *testing.T) {
-	cryptotest.SetGlobalRandom(t, 1) // actors decide digests, which can collide in the leader's cache
-	bubble(t, 3, Options{}, func(r *rig) {
-		origin := r.nodes[r.list("k").Owners[1]]
-		time.Sleep(wire.MaxMessageAge)
-		if _, err := origin.incr("k"); err != nil {
-			t.Fatal(err)
-		}
-		synctest.Wait() // for the replica that the quorum did not need
-		r.setFate(func(_, _ string, _ uint8) fate { return fate{delay: 5 * time.Millisecond} })
-		r.count(peer.KindRead)
-		const increments = 30
-		var clients sync.WaitGroup
-		for range increments {
-			clients.Go(func() {
-				if _, err := origin.incr("k"); err != nil {
-					t.Error(err)
-				}
-			})
-			time.Sleep(time.Millisecond)
-		}
-		clients.Wait()
-		if got, err := origin.incr("k"); got != strconv.Itoa(increments+2) || err != nil {
-			t.Errorf("INCR: %s, %v, want %d", got, err, increments+2)
-		}
-		if n := r.count(peer.KindRead); n != 0 {
-			t.Errorf("%d reads of other nodes, want none", n)
-		}
-	})
-}
 
 // A slot changes owners while an INCR is in flight. The origin is an owner in the new group
 // only, and lacks a write that the old group has acknowledged; so does the leader.

@@ -166,6 +166,7 @@ func TestSlowProxy(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		p := r.list("k")
 		first, second, joint := p.Owners[0], p.Owners[1], r.nodes[p.Fallbacks()[0]]
+		r.releasePromises()
 		r.setFate(func(from, to string, kind uint8) fate {
 			switch {
 			case from == joint.name && kind == peer.KindApply:

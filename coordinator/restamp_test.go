@@ -228,7 +228,8 @@ func TestSetReplacesAllIncrements(t *testing.T) {
 				run(lead, "INCR k", "INCR k")
 				r.setFate(nil)
 				r.count(peer.KindRead)
-				if err := run(late, "SET k text PX 1000")[0].Failed(); err != nil || r.count(peer.KindRead) == 0 {
+				leased := lead.Stats().LeasedReads
+				if err := run(late, "SET k text PX 1000")[0].Failed(); err != nil || r.count(peer.KindRead) == 0 && lead.Stats().LeasedReads == leased {
 					t.Errorf("known %t: the SET has not read the counter, or has failed: %v", known, err)
 				}
 				time.Sleep(2 * time.Second)

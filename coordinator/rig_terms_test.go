@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -33,10 +34,17 @@ func withTerms(t *testing.T, nodes int, test func(r *termRig)) {
 func newTermRig(base *rig) *termRig {
 	r := &termRig{rig: base, do: base.client()}
 	r.leader, r.second, r.third = r.ownersOf(ticket)
+	r.releasePromises()
 	r.want("the first client", r.draw(r.leader), ":1")
 	time.Sleep(50 * time.Millisecond)
 	return r
 }
+
+// releasePromises waits until the nodes have released the promises that they presume after their start.
+func (r *rig) releasePromises() { time.Sleep(time.Second) }
+
+// idle waits until the leader's next update reads a quorum in spite of its lease.
+func (r *rig) idle() { time.Sleep(3 * time.Second) }
 
 // withNewcomer is withTerms for three members, and a fourth node that alone knows of its join until spreadRing.
 func withNewcomer(t *testing.T, test func(r *termRig, newcomer *node, spreadRing func())) {
@@ -90,6 +98,46 @@ func (r *termRig) drawLocked(n *node, beforeCommit func(), more ...string) (repl
 		return err.Error()
 	}
 	return reply
+}
+
+// inTwoPhases runs commands as a transaction, and returns the last one's reply.
+func (r *termRig) inTwoPhases(n *node, lines ...string) (reply string) {
+	return r.transact(n, txn.Options{}, lines...)
+}
+
+func (r *termRig) transact(n *node, o txn.Options, lines ...string) (reply string) {
+	w := r.watcher(n)
+	err := w.Transact(context.Background(), o, func(*txn.Txn) error {
+		for _, line := range lines {
+			words := strings.Fields(line)
+			replies, err := w.Ask(context.Background(), requestOf(words...))
+			if err != nil {
+				return err
+			}
+			reply = strings.TrimSpace(string(replies[0].Append(nil, w.Proto)))
+		}
+		return nil
+	})
+	if err != nil {
+		return err.Error()
+	}
+	return reply
+}
+
+// inOnePhase runs commands on one slot as MULTI does, and returns the last one's reply.
+func (r *termRig) inOnePhase(n *node, lines ...string) string {
+	w := r.watcher(n)
+	for _, line := range lines {
+		request := requestOf(strings.Fields(line)...)
+		if _, err := w.Add(w.table.Find(request.Args), request, time.Now().UnixMilli()); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	last := &w.Calls[len(w.Calls)-1]
+	if err := cmp.Or(w.RunAtomic(context.Background()), last.Err); err != nil {
+		return err.Error()
+	}
+	return strings.TrimSpace(string(last.Reply.Append(nil, w.Proto)))
 }
 
 // drawFunc is one of the methods that draw a number.

@@ -68,6 +68,7 @@ type rig struct {
 // fate is what happens to one call.
 type fate struct {
 	delay       time.Duration // each way; 0: a millisecond
+	delayReply  time.Duration // in addition
 	pause       time.Duration // the sender stalls so long before it sends
 	refuse      error         // certainly not sent
 	loseRequest bool
@@ -154,6 +155,9 @@ func withRig(t rapid.TB, n int, opts Options, r *rig, test func(r *rig)) {
 	if r.nonMember != "" {
 		r.nodes[r.nonMember] = r.start(ctx, r.nonMember, opts, table)
 	}
+	for _, n := range r.nodes { // only now, because their calls read r.nodes
+		n.runInBackground(ctx)
+	}
 	defer r.close()
 	test(r)
 }
@@ -182,13 +186,17 @@ func (r *rig) start(ctx context.Context, name string, opts Options, table *ring.
 	n.SetExecutor(n.execute)
 	r.done.Go(func() { _ = store.Run(ctx) })
 	r.done.Go(func() { _ = n.replica.Run(ctx) })
+	return n
+}
+
+// runInBackground begins a node's background work as a coordinator.
+func (n *node) runInBackground(ctx context.Context) {
 	var own context.Context
 	own, n.stop = context.WithCancel(ctx)
 	go func() {
 		defer close(n.stopped)
 		_ = n.Run(own)
 	}()
-	return n
 }
 
 // variant returns a node with n's view and options, but another name, replica or network. It does
@@ -263,7 +271,7 @@ func (n *node) execute(ctx context.Context, req quorum.Request, x *forward.Exec)
 			n.Write(ctx, req, writes)
 			cmd.Reply, cmd.Err = []byte("OK"), writes[0].Err
 		case "INCR":
-			writes := []quorum.Write{{Update: replica.Update{Key: key, Operation: &always{Kind: replica.Incr, By: 1}}, Quorum: x.Quorum, Read: quorum.QuorumRead, StandIn: cmd.StandIn, OriginState: cmd.OriginState}}
+			writes := []quorum.Write{{Update: replica.Update{Key: key, Operation: &always{Kind: replica.Incr, By: 1}}, Quorum: x.Quorum, Read: quorum.QuorumRead, StandIn: cmd.StandIn}}
 			n.Write(ctx, req, writes)
 			cmd.Reply, cmd.Err = fmt.Append(nil, writes[0].Update.Number), writes[0].Err
 		}

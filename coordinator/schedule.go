@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"slices"
+
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/plan"
@@ -28,6 +30,7 @@ func (p *Pipeline) Plan(transactions []plan.Transaction) plan.Plan {
 // schedule gives each call its spot.
 func (p *Pipeline) schedule(where placement, transactions []plan.Transaction) {
 	p.refusePops()
+	p.findUpdatedSlots()
 	p.spots, p.wave.nodes = p.spots[:0], p.wave.nodes[:0]
 	for len(p.spots) < len(p.Calls) {
 		if rest := p.Calls[len(p.spots):]; rest[0].Err != nil {
@@ -43,12 +46,40 @@ func (p *Pipeline) schedule(where placement, transactions []plan.Transaction) {
 	p.planWaves(where, transactions, 0)
 }
 
+// findUpdatedSlots notes the slots of the read-modify-writes, if there are also reads.
+func (p *Pipeline) findUpdatedSlots() {
+	p.updated = p.updated[:0]
+	hasReads := false
+	for i := range p.Calls {
+		switch c := &p.Calls[i]; {
+		case c.Err != nil:
+		case c.Class == command.RMW:
+			p.updated = append(p.updated, c.Key.Slot)
+		case c.Class == command.Reading:
+			hasReads = true
+		}
+	}
+	if hasReads { // else nothing searches them
+		slices.Sort(p.updated)
+	}
+}
+
+// joinsUpdates reports whether a call is a short read that runs in the batch of its slot's updates. Otherwise each turn between
+// reading and writing would cost a round trip. The pipeline waits for that slot's leader anyway.
+func (p *Pipeline) joinsUpdates(c *command.Call) bool {
+	if c.Class != command.Reading || c.Merge != command.MergeNone || c.ChunkHandler != nil || c.Internal || c.Quorum != 0 {
+		return false
+	}
+	_, isUpdated := slices.BinarySearch(p.updated, c.Key.Slot)
+	return isUpdated
+}
+
 // planWaves gives the calls that are not done their waves, from first on.
 func (p *Pipeline) planWaves(where placement, transactions []plan.Transaction, first int32) {
 	p.described = p.described[:0]
 	for i := range p.Calls {
 		c, at := &p.Calls[i], &p.spots[i]
-		d := plan.Call{Slot: c.Key.Slot, Writes: c.Class != command.Reading, Continues: c.Continues, Attached: at.attached, Failed: at.done, Group: at.group}
+		d := plan.Call{Slot: c.Key.Slot, Writes: c.Class != command.Reading || at.amongWrites, Continues: c.Continues, Attached: at.attached, Failed: at.done, Group: at.group}
 		if !at.done { // else it may have no row
 			d.Signal, d.Leaderless = c.Signal, c.Since == spec.Own
 		}
@@ -109,7 +140,7 @@ func (p *Pipeline) holdBackSlots(wave int32, where placement) {
 			}
 		case held == nil, held[c.Key.Slot] == nil:
 		case held[c.Key.Slot] == quorum.ErrDeferred && !c.MayDefer:
-		case !at.done, c.Class == command.Reading:
+		case !at.done, c.Class == command.Reading && !at.amongWrites: // one among writes has shared their fate
 			c.Release()
 			c.Err, at.done = held[c.Key.Slot], true
 		}

@@ -18,8 +18,9 @@ func (c *Coordinator) ServeRead(req *peer.Request) {
 	if c.RefuseUnowned(req.Kind, req.Body, req) {
 		return
 	}
+	var to route.Answerer = req
 	if req.Kind == peer.KindRead {
-		c.hearRevoked(req.From.Name, req.Body)
+		to = c.openRead(req.From.Name, req.Body, req)
 	}
 	if req.Kind == peer.KindRead && wire.IsFallbackRead(req.Body) {
 		body := bytes.Clone(req.Body)
@@ -28,31 +29,42 @@ func (c *Coordinator) ServeRead(req *peer.Request) {
 		}
 	}
 	if req.Kind == peer.KindRead && wire.IsOrderedRead(req.Body) {
-		c.replica.ServeOrderedRead(req.Body, c.leader, req)
+		c.replica.ServeOrderedRead(req.Body, c.leader, to)
 		return
 	}
-	c.replica.Serve(req.Kind, req.Body, req.Sent, req)
+	c.replica.Serve(req.Kind, req.Body, req.Sent, to)
 }
 
-// hearRevoked takes the revocation that a read names, before the replica answers it.
-func (c *Coordinator) hearRevoked(node string, request []byte) {
-	if term := wire.ParseRead(request).Revoked; term != 0 {
-		c.Leadership.Hear(node, leadership.Stamp{Revoked: leadership.Term(term)})
+// openRead takes the revocation that the read of an update names, before the replica answers it. It returns the Answerer
+// for the read, which tells the asker if its own term is revoked.
+func (c *Coordinator) openRead(node string, request []byte, to route.Answerer) route.Answerer {
+	terms := wire.ParseRead(request).Terms
+	if terms.Revoked != 0 {
+		c.Leadership.Hear(node, leadership.Stamp{Revoked: leadership.Term(terms.Revoked)})
 	}
+	if terms.Own != 0 && c.Leadership.Terms().IsRevoked(node, leadership.Term(terms.Own)) {
+		return &revokingAnswerer{to, c.Leadership, node}
+	}
+	return to
 }
 
-// WithRevoked returns the Answerer for a copy that a node has sent. The answer says which of that node's terms are revoked
-// once the copy is stored. So whoever revokes a term later sees each copy that has passed (rule 5 of package leadership).
-func (c *Coordinator) WithRevoked(node string, to route.Answerer) route.Answerer {
-	return &copyAnswerer{to, c.Leadership, node}
+// OpenCopy returns the request for the replica, and its Answerer, for a copy or a hint that a node has sent. The answer
+// says which of that node's terms are revoked once the copy is stored. So whoever revokes a term later sees each copy that
+// has passed (rule 5 of package leadership).
+func (c *Coordinator) OpenCopy(node string, kind uint8, body []byte, to route.Answerer) ([]byte, route.Answerer) {
+	if to = (&revokingAnswerer{to, c.Leadership, node}); kind == peer.KindApply {
+		return c.CountCopy(node, body, to)
+	}
+	return body, to
 }
 
-type copyAnswerer struct {
+// revokingAnswerer adds to an answer which terms of the asker are revoked.
+type revokingAnswerer struct {
 	route.Answerer
 	leadership *driver.Node
 	node       string
 }
 
-func (a *copyAnswerer) Reply(body []byte) {
+func (a *revokingAnswerer) Reply(body []byte) {
 	a.Answerer.Reply(wire.WithRevoked(uint64(a.leadership.Terms().Revoked(a.node)), body))
 }

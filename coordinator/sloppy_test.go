@@ -92,6 +92,7 @@ func TestWriteAvailability(t *testing.T) {
 // The first fallback gets a hint at once for an owner that is down, and for no other.
 func TestDownOwnerIsCovered(t *testing.T) {
 	bubble(t, 6, Options{}, func(r *rig) {
+		r.releasePromises()
 		p := r.list("k")
 		n := r.nodes[p.Owners[0]]
 		r.setDown(p.Owners[1], true)
@@ -194,6 +195,7 @@ func (r *rig) suspect(after time.Duration, names ...string) {
 // answers after that.
 func TestSilentOwnerIsCovered(t *testing.T) {
 	bubble(t, 6, Options{}, func(r *rig) {
+		r.releasePromises()
 		p := r.list("k")
 		n := r.nodes[p.Owners[0]]
 		r.setFate(func(_, to string, kind uint8) fate {
@@ -404,6 +406,7 @@ func TestCoversFollowTheList(t *testing.T) {
 // This node's own copy is covered as well, where its disk is late to sync it and an owner is down.
 func TestOwnCopyIsCovered(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
+		r.releasePromises()
 		p := r.list("k")
 		n := r.nodes[p.Owners[0]]
 		r.setSync(n.name, 300*time.Millisecond)

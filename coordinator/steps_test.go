@@ -195,6 +195,7 @@ func TestFailedStepIsUncertain(t *testing.T) {
 	t.Parallel()
 	bubbleWithMemory(t, 3, 160<<10, func(rig *rig) {
 		r := rig.reader()
+		rig.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindLeaves} }) // so each step reads a quorum
 		r.answers(r.owner, backlog("zset", 2000)...)
 		time.Sleep(time.Second)
 		applied := 0
@@ -202,7 +203,7 @@ func TestFailedStepIsUncertain(t *testing.T) {
 			if kind == peer.KindApply {
 				applied++
 			}
-			if applied > 10 && kind == peer.KindRead {
+			if applied > 10 && kind == peer.KindRead || kind == peer.KindLeaves {
 				return fate{refuse: peer.ErrUnreachable}
 			}
 			return fate{}

@@ -66,6 +66,7 @@ func (r *rig) fateOf(n *node, f fate, kinds ...uint8) {
 type watcher struct {
 	Pipeline
 	r       *rig
+	table   *command.Table
 	watched []txn.Watched
 	values  map[string]int
 }
@@ -75,7 +76,7 @@ func (r *rig) watcher(n *node) *watcher {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	return &watcher{r: r, values: map[string]int{}, Pipeline: Pipeline{Cluster: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}}
+	return &watcher{r: r, table: table, values: map[string]int{}, Pipeline: Pipeline{Cluster: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}}
 }
 
 func requestOf(args ...string) (req command.Request) {

@@ -24,7 +24,9 @@ var overtaken = fate{delay: 100 * time.Millisecond}
 func TestUpdateReadsOwnersBesideCutLinks(t *testing.T) {
 	t.Parallel()
 	withTerms(t, 5, func(r *termRig) {
-		r.setFate(func(_, to string, _ uint8) fate { return fate{loseRequest: to != r.third.name} })
+		r.setFate(func(_, to string, kind uint8) fate {
+			return fate{loseRequest: to != r.third.name && kind != peer.KindLeadership}
+		})
 		r.second.write(put(ticket, "10"))
 		time.Sleep(time.Second)
 		r.mu.Lock()
@@ -166,6 +168,91 @@ func TestLateCopies(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Rule 5: a leader that hears of its revocation by its read writes nothing, so its client is served.
+func TestReadEndsARevokedTerm(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		r.idle()
+		r.whileAbsent(r.leader, func() { r.want("the successor's client", r.draw(r.second), ":2") })
+		r.want("the old leader's client", r.draw(r.leader), ":3")
+	})
+}
+
+// Rule 5: the uncertain update of a replaced leader does not take a lock from the client of its successor.
+func TestReplacedLeaderHidesNoLock(t *testing.T) {
+	t.Parallel()
+	const take = "set {t}lock old NX"
+	alone := func(r *termRig, n *node) string { return r.do(n, take) }
+	replaceLeader := func(r *termRig) {
+		r.whileAbsent(r.leader, func() { r.want("the successor's client", r.do(r.second, "SET {t}lock new NX"), "+OK") })
+	}
+	wantHolder := func(r *termRig, reply string) {
+		if !strings.HasPrefix(reply, "UNCERTAIN") && !strings.Contains(reply, "may or may not") {
+			r.t.Fatalf("the old leader has not written: %q", reply)
+		}
+		time.Sleep(time.Second)
+		r.want("a reader", r.do(r.third, "GET {t}lock"), "$3 new")
+	}
+	t.Run("long after its read", func(t *testing.T) {
+		withTerms(t, 3, func(r *termRig) {
+			r.idle()
+			r.setFate(func(from, _ string, kind uint8) fate {
+				if from == r.leader.name && kind == peer.KindRead {
+					return fate{delayReply: overtaken.delay}
+				}
+				return fate{}
+			})
+			reply := r.begin(alone, r.leader)
+			replaceLeader(r)
+			wantHolder(r, <-reply)
+		})
+	})
+	for name, draw := range map[string]drawFunc{
+		"under a lease":                alone,
+		"in a commit under a lease":    func(r *termRig, n *node) string { return r.inTwoPhases(n, take) },
+		"after an edit under a lease":  func(r *termRig, n *node) string { return r.inOnePhase(n, "sadd {t}set a", take) },
+		"in a workspace under a lease": func(r *termRig, n *node) string { return r.transact(n, txn.Options{Workspace: true}, take) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTerms(t, 3, func(r *termRig) {
+				replaceLeader(r)
+				wantHolder(r, draw(r, r.leader))
+			})
+		})
+	}
+}
+
+// An edit does not take the time of a backdated write before it, or its collection's expiry would hide it.
+func TestBackdatingHidesNoEdit(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		r.do(r.leader, "SADD {t}set old")
+		r.do(r.leader, "PEXPIRE {t}set 100")
+		time.Sleep(time.Second)
+		r.want("the transaction", r.inOnePhase(r.leader, "set {t}lock 1 NX", "sadd {t}set new"), ":1")
+		r.want("a reader", r.do(r.second, "SCARD {t}set"), ":1")
+	})
+}
+
+// A coordinator that has waited long for one copy of its record does not wait as long again for the spare one.
+func TestLateRecordCopyIsNotWaitedForTwice(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		const late = 400 * time.Millisecond
+		r.setFate(func(_, to string, kind uint8) fate {
+			if kind != peer.KindCommitRecord {
+				return fate{}
+			}
+			return fate{delayReply: late, loseRequest: to == r.third.name}
+		})
+		began := time.Now()
+		r.want("the client", r.drawWithRecord(r.leader), ":2")
+		if took := time.Since(began); took < late || took > late+2*route.MaxHedgeDelay {
+			t.Errorf("the commit has taken %v", took)
+		}
+	})
 }
 
 // delayCopiesAtRelay lets only that copy of the leader arrive which the third owner relays to the second.
@@ -349,7 +436,8 @@ func TestLeadershipCounters(t *testing.T) {
 		check("beside a cut link", counters{}, get, set, incr)
 		r.crash(r.leader)
 		time.Sleep(time.Second)
-		check("before the takeover", counters{unordered: 2}, get, set)
+		check("before the takeover", counters{unordered: 1}, get)
+		check("after a write around the lease", counters{0, 1, 2}, set)
 		check("after the takeover", counters{1, 1, 2}, incr, "INCR "+r.keyLedBy(r.second), get, set)
 	})
 }

@@ -43,6 +43,8 @@ func TestTraces(t *testing.T) {
 			tr.rig = &rig{tracer: tr, realReads: true, fate: tr.distinctDelay}
 			withRig(t, 3, Options{}, tr.rig, func(r *rig) {
 				r.transactions()
+				r.releasePromises()
+				tr.takeTrace(time.Now(), true)
 				datadriven.RunTest(t, path, tr.runDirective)
 			})
 		})
@@ -229,7 +231,8 @@ func describeRequest(kind uint8, body []byte) (string, func(answer []byte) strin
 		record, _ := wire.CutRecordTrailer(body)
 		return describeRequest(peer.KindCommitRecord, record)
 	case peer.KindApply:
-		cells, _, err := wire.DecodeApplyFor(body)
+		plain, _ := wire.CutTag(slices.Clone(body))
+		cells, _, err := wire.DecodeApplyFor(plain)
 		return "Apply " + describeCells(mustDecode(cells, err)), ok
 	case peer.KindCommitRecord:
 		if cells := mustDecode(wire.DecodeCommitRecord(body)).Cells; len(cells) > 0 {
@@ -239,6 +242,10 @@ func describeRequest(kind uint8, body []byte) (string, func(answer []byte) strin
 	case peer.KindRead:
 		queries, _, err := wire.DecodeRead(body)
 		return "Read " + joinEach(mustDecode(queries, err), " ", func(q wire.Query) string { return string(q.Key.Key) }), ok
+	case peer.KindVerify:
+		return "Verify", ok
+	case peer.KindLeaves:
+		return fmt.Sprint("Leaves of ", len(mustDecode(wire.DecodeLeafRequest(body))), " slots"), ok
 	case peer.KindExec:
 		var x forward.Exec
 		mustDecode(forward.DecodeExec(body, &x, new([][]byte)))

@@ -205,7 +205,7 @@ func (w *Waiter) popOne(ctx context.Context, p *Pipeline, req command.Request, i
 	if _, err := p.Add(w.cmd, req, now); err != nil {
 		return reply, err
 	}
-	o := txn.Options{Ticket: w.turn.Ticket}
+	o := txn.Options{Ticket: w.turn.Ticket, Queued: w.queued}
 	if i > 0 {
 		o.Guard = func() error { return passed.check(p.Calls) }
 	}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/rowkey"
 )
@@ -43,4 +44,9 @@ func (r *Reader) rowLeaf(slot uint16, row []byte) uint64 {
 		return 0
 	}
 	return r.tree.Leaf(slot, row)
+}
+
+// HoldsLeaves reports whether this replica has all cells of another one's leaves, or later states of them.
+func (r *Reader) HoldsLeaves(leaves merkle.Leaves) bool {
+	return !r.damage.HasSlot(leaves.Slot) && r.tree.Holds(leaves) == leaves.Set
 }

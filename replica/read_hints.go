@@ -5,7 +5,6 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
-	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file reads a cell together with its hints.
@@ -19,14 +18,14 @@ func (r *Reader) GetWithHints(k wire.Key) (*version.Cell, error) {
 	return cell, err
 }
 
-// Digest returns the digest of what [Reader.GetWithHints] returns, 0 for no cell, and the cell's
-// [version.Cell.KnownDots]. It never reads the store: known is false if it would have to.
-func (r *Reader) Digest(k wire.Key) (digest uint64, dots vclock.DotSet, known bool) {
+// Digest returns the digest of what [Reader.GetWithHints] returns, 0 for no cell. It never reads the
+// store: known is false if it would have to.
+func (r *Reader) Digest(k wire.Key) (digest uint64, known bool) {
 	if digest, isCollection, ok := r.cachedDigest(&k); ok && !isCollection {
-		return digest, nil, true
+		return digest, true
 	}
 	cell, known := r.cachedWithHints(k)
-	return cell.Digest(), cell.KnownDots(), known
+	return cell.Digest(), known
 }
 
 // cachedDigest returns the digest of a cached cell without decoding it. ok is false if the cell is not

@@ -50,6 +50,9 @@ func (r *Replica) Repair(ctx context.Context, repairs []SlotRepair) (repaired in
 	return repaired, errors.Join(failed...)
 }
 
+// SlotRepairs counts the repairs of slots. After one, the replica may lack writes that it has acknowledged.
+func (r *Replica) SlotRepairs() uint64 { return r.slotRepairs.Load() }
+
 func (r *Replica) repairSlot(ctx context.Context, m *SlotRepair) (repaired int, err error) {
 	cells := make(map[string]*version.Cell, len(m.Cells))
 	for i := range m.Cells {
@@ -122,6 +125,7 @@ func (l *lane) repairRows(ctx context.Context, slot uint16, cells map[string]*ve
 		s.RowsRepaired++
 	}
 	s.Cells = int(f.Cells)
+	r.slotRepairs.Add(1)
 	l.group.tree.Replace(slot, f.Summary)
 	l.group.tree.Write(b)
 	err = r.store.Write(b)

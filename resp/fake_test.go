@@ -329,6 +329,7 @@ func (fakeTwoPhase) MinterOf(context.Context, uint16) (replica.Minter, error) {
 
 func (n *fakeNode) MayDropExpired(wire.Key) bool                    { return false }
 func (n *fakeNode) NewWorkspace(context.Context) *replica.Workspace { return nil }
+func (n *fakeNode) WorkspaceTime(wire.Key) hlc.Timestamp            { return 0 }
 func (n *fakeNode) CatchUp(context.Context, []wire.Key)             {}
 
 func (n *fakeNode) Local(key wire.Key) (*version.Cell, error) {

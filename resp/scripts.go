@@ -69,9 +69,16 @@ func (s *Server) RunShipped(g *txn.Guest, q route.Quorum, scripts []txn.Shipment
 	panicked := s.opts.Panics.Catch(func() {
 		b := s.getBatch(context.Background(), ss)
 		err = s.scripts.RunShipped(&b.Caller, g, scripts)
+		s.CountLookups(b.Keys.Found, b.Keys.Missed)
 		s.putBatch(b)
 	})
 	return cmp.Or(panicked, err)
+}
+
+// CountLookups counts the keyspace hits and misses of another node's client, whose reads have run here.
+func (s *Server) CountLookups(found, missed int64) {
+	s.Counters.Hits.Add(found)
+	s.Counters.Misses.Add(missed)
 }
 
 // UntaggedQueues returns the queues without a hash tag whose scripts have lately been hot at this node.

@@ -260,6 +260,19 @@ func (r *Ring) Removed(actor uint64) (Removal, bool) {
 	return gone, ok
 }
 
+// IsFormer reports whether a member of some name has left or was removed, and none has that name now.
+func (r *Ring) IsFormer(name string) bool {
+	if _, isMember := r.Member(name); isMember || r == nil {
+		return false
+	}
+	for _, gone := range r.removed {
+		if gone.Name == name {
+			return true
+		}
+	}
+	return false
+}
+
 // Changing reports whether any slot is changing, or is about to change.
 func (r *Ring) Changing() bool {
 	return len(r.moves) > 0 || slices.ContainsFunc(r.prefs, func(p Preference) bool { return p.Changing() })

@@ -3,13 +3,14 @@ package forward
 import (
 	"bytes"
 	"errors"
-	"reflect"
+	"slices"
 	"testing"
 	"time"
 
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/leadership"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -24,23 +25,18 @@ func drawExec(t *rapid.T) *Exec {
 		},
 		Shared: rapid.Bool().Draw(t, "shared"),
 	}
+	if x.HasTerms = rapid.Bool().Draw(t, "has terms"); x.HasTerms {
+		x.Revoked, x.Tag = leadership.Term(rapid.Uint64().Draw(t, "revoked")), rapid.Uint64().Draw(t, "tag")
+	}
 	bytes := rapid.SliceOfN(rapid.Byte(), 0, 40)
 	for range rapid.IntRange(1, 5).Draw(t, "commands") {
-		held := command.OriginState{Known: rapid.Bool().Draw(t, "known")}
-		if held.Known {
-			held.Digest = rapid.Uint64().Draw(t, "digest")
-		}
 		x.Commands = append(x.Commands, Command{
-			DB:          rapid.SampledFrom([]uint8{0, 1, 255}).Draw(t, "database"),
-			Slot:        uint16(rapid.IntRange(0, ring.Slots-1).Draw(t, "slot")),
-			Class:       command.Class(rapid.IntRange(0, int(command.RMW)).Draw(t, "class")),
-			Args:        rapid.SliceOfN(bytes, 1, 4).Draw(t, "args"),
-			OriginState: held,
-			Reply:       bytes.Draw(t, "reply"),
+			DB:    rapid.SampledFrom([]uint8{0, 1, 255}).Draw(t, "database"),
+			Slot:  uint16(rapid.IntRange(0, ring.Slots-1).Draw(t, "slot")),
+			Class: command.Class(rapid.IntRange(0, int(command.RMW)).Draw(t, "class")),
+			Args:  rapid.SliceOfN(bytes, 1, 4).Draw(t, "args"),
+			Reply: bytes.Draw(t, "reply"),
 		})
-		if cmd := &x.Commands[len(x.Commands)-1]; cmd.Class == command.RMW && !held.Known {
-			cmd.OriginState.Leaf = rapid.Uint64().Draw(t, "leaf")
-		}
 	}
 	return x
 }
@@ -62,12 +58,15 @@ func TestExecCodec(t *testing.T) {
 		if err != nil || left != 1500*time.Microsecond || got.Proto != x.Proto || got.Quorum != x.Quorum || got.Shared != x.Shared {
 			t.Fatal(left, err, got)
 		}
+		if got.HasTerms != x.HasTerms || got.Revoked != x.Revoked || got.Tag != x.Tag {
+			t.Fatal(got, x)
+		}
 		if len(got.Commands) != len(index) {
 			t.Fatalf("%d commands of %d", len(got.Commands), len(index))
 		}
 		for n, i := range index {
 			a, b := &got.Commands[n], &x.Commands[i]
-			if a.Slot != b.Slot || a.DB != b.DB || a.Class != b.Class || !reflect.DeepEqual(a.OriginState, b.OriginState) || len(a.Args) != len(b.Args) {
+			if a.Slot != b.Slot || a.DB != b.DB || a.Class != b.Class || len(a.Args) != len(b.Args) {
 				t.Fatal(a, b)
 			}
 			for j := range a.Args {
@@ -189,4 +188,21 @@ func FuzzReplies(f *testing.F) {
 			t.Fatal(err, calls)
 		}
 	})
+}
+
+// A node of 0.13.0 adds what it holds of each key, which is skipped.
+func TestExecOfPreviousRelease(t *testing.T) {
+	hash, ping := make([]byte, 8), []byte{1, 4, 'P', 'I', 'N', 'G'}
+	request := slices.Concat([]byte{formatExec, 2, 0, 0, 100, 2},
+		[]byte{byte(classWithLeaf), 7}, hash, ping,
+		[]byte{byte(command.RMW) | flagDigest | flagSeen, 8}, hash, []byte{2, 0, 0}, ping)
+	var x Exec
+	if _, err := DecodeExec(request, &x, new([][]byte)); err != nil || len(x.Commands) != 2 {
+		t.Fatal(err, x)
+	}
+	for i, cmd := range x.Commands {
+		if cmd.Class != command.RMW || int(cmd.Slot) != 7+i || string(cmd.Args[0]) != "PING" {
+			t.Errorf("command %d: %+v", i, cmd)
+		}
+	}
 }

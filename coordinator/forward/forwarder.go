@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dynaring/dynaring/coordinator/leadership/driver"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/panics"
@@ -34,6 +35,9 @@ type Forwarder struct {
 	peers   route.Peers
 	replica *replica.Replica
 
+	leadership *driver.Node
+
+	ballots ballots
 	queue   jobQueue
 	chunks  chunkServer
 	drivers sync.Pool // of drivers; not global, because they belong to the synctest bubble of one test
@@ -43,11 +47,15 @@ type Forwarder struct {
 func New(opts Options, router *route.Router, r *replica.Replica) *Forwarder {
 	fw := &Forwarder{opts: opts, router: router, peers: router.Peers(), replica: r}
 	fw.queue.init()
+	fw.ballots.init()
 	fw.chunks.log, fw.chunks.panics = opts.Logger, opts.Panics
 	fw.drivers.New = fw.newDriver
 	fw.SetExecutor(nil)
 	return fw
 }
+
+// SetLeadership must precede any use of the Forwarder.
+func (fw *Forwarder) SetLeadership(n *driver.Node) { fw.leadership = n }
 
 // SetExecutor sets what runs forwarded commands. Until it is set, they are refused as loading.
 func (fw *Forwarder) SetExecutor(x Executor) { fw.queue.executor.Store(&x) }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/leadership/driver"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
@@ -91,27 +91,6 @@ func TestServeStale(t *testing.T) {
 	})
 }
 
-// Commands that arrive after their deadline run without the origin's digest: their client may have
-// retried them elsewhere since, which only a quorum read shows.
-func TestServeLateWithoutOriginState(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		fw := startForwarder(t)
-		known := make(chan bool, 1)
-		fw.SetExecutor(func(_ context.Context, _ quorum.Request, x *Exec) {
-			known <- x.Commands[0].OriginState.Known
-			x.Commands[0].Reply = []byte("done")
-		})
-		incr := Command{Args: [][]byte{[]byte("INCR"), []byte("k")}, OriginState: command.OriginState{Known: true, Digest: 7}}
-		body := AppendExec(nil, &Exec{Commands: []Command{incr}}, []int32{0}, time.Second)
-		for age, want := range map[time.Duration]bool{time.Second - time.Millisecond: true, time.Second: false} {
-			fw.ServeExec("", body, hlc.TimestampAt(time.Now().Add(-age).UnixMilli()), answer(func(peer.Reply) {}))
-			if got := <-known; got != want {
-				t.Errorf("%v old: the origin's digest counts: %v", age, got)
-			}
-		}
-	})
-}
-
 // answer is a request as its server sees it.
 type answer func(peer.Reply)
 
@@ -121,10 +100,16 @@ func (a answer) Fail(code peer.Code, text string) {
 	a(peer.Reply{Err: &peer.RemoteError{Code: code, Text: text}})
 }
 
+type noRing struct{}
+
+func (noRing) View() route.View { return route.View{} }
+
 // startForwarder runs a Forwarder without peers, whose commands do nothing, until the test ends.
 func startForwarder(t *testing.T) *Forwarder {
 	r := startReplica(t)
-	fw := New(Options{Logger: slog.New(slog.DiscardHandler)}, route.New(route.Options{Self: "n1"}, r, nil, nil), r)
+	log, router := slog.New(slog.DiscardHandler), route.New(route.Options{Self: "n1"}, r, nil, noRing{})
+	fw := New(Options{Logger: log}, router, r)
+	fw.SetLeadership(driver.New(nil, router, r, log))
 	fw.SetExecutor(func(context.Context, quorum.Request, *Exec) {})
 	var running sync.WaitGroup
 	running.Go(func() { fw.Run(t.Context()) })

@@ -8,9 +8,8 @@ type Action any
 type (
 	// Open lets updates begin on some slots, in the current term. It answers an [Acquire].
 	Open struct {
-		ID       ID
-		Slots    Slots
-		RivalLed bool // another node may have led one of the slots before
+		ID    ID
+		Slots Slots
 	}
 	// Drain lets no further update begin on some slots. [Drained] follows once those under way are over.
 	Drain struct {
@@ -61,7 +60,7 @@ type (
 
 // These actions report outcomes.
 type (
-	// Finish answers a [Confirm], or an [Acquire] that has failed.
+	// Finish answers a [Confirm], a [RequestLease], a [Release], a [RevokeHolder], or an [Acquire] that has failed.
 	Finish struct {
 		ID     ID
 		Result Result
@@ -71,7 +70,7 @@ type (
 	Verdict struct{ Node, Via string }
 	// TakingOver says that this node is about to lead in place of an absent rival.
 	TakingOver struct{ From string }
-	// Revoking says that this node has all members revoke the terms of an absent node, up to one.
+	// Revoking says that this node has all members revoke the terms of a silent node, up to one.
 	Revoking struct{ NodeTerm }
 )
 

@@ -3,7 +3,6 @@ package leadership
 // claim is the state of a round that requests slots.
 type claim struct {
 	void     bool   // this node has granted one of the slots meanwhile, or has resigned
-	rivalLed bool   // see [Open]
 	takeover uint64 // the number of the one that it waits for; 0: it waits for grants
 }
 
@@ -26,7 +25,6 @@ func (e Acquire) apply(m *Machine) {
 }
 
 func (m *Machine) takeGrant(r *round, rival string, a Answer) {
-	r.rivalLed = r.rivalLed || a.HasLed
 	if h := (handover{a.Start, a.Handovers}); m.takeovers.covered[rival] != h { // rules 8 and 9
 		m.takeovers.covered[rival] = h
 		m.requireTakeover()
@@ -61,7 +59,7 @@ func (m *Machine) completeClaim(r *round) {
 		m.rivals.forgetOutsider(r.Subject)
 		return
 	}
-	m.emit(Open{r.caller, r.Slots, r.rivalLed || len(r.skipped) > 0 || m.takeovers.handovers > 0})
+	m.emit(Open{r.caller, r.Slots})
 }
 
 // Resign gives up all slots. The updates under way go on, and rivals wait for them.
@@ -74,4 +72,5 @@ func (m *Machine) resign() {
 	for _, r := range m.rounds {
 		r.void = r.isClaim()
 	}
+	m.endLease()
 }

@@ -12,7 +12,7 @@ import (
 //	stamp    start 8, term, revoked
 //	slots    n, n × slot 2
 //	terms    n, n × (node as bytes, term)
-//	message  kind 1, stamp, slots, since, subject as bytes, of, n, n × absent node as bytes, revocations as terms
+//	message  kind 1, stamp, slots, since, subject as bytes, of, ring, n, n × absent node as bytes, revocations as terms
 //	answer   ok 1, reaches 1, has led 1, stamp, slots, handovers, revocations as terms, rivals as terms,
 //	         n, n × process
 //	process  node as bytes, term, start 8
@@ -36,6 +36,7 @@ func (m Message) Encode() []byte {
 	b = binary.AppendVarint(b, m.Since)
 	b = codec.AppendBytes(b, m.Subject)
 	b = binary.AppendUvarint(b, uint64(m.Of))
+	b = binary.AppendUvarint(b, m.Ring)
 	b = binary.AppendUvarint(b, uint64(len(m.Absent)))
 	for _, node := range m.Absent {
 		b = codec.AppendBytes(b, node)
@@ -47,7 +48,7 @@ func (m Message) Encode() []byte {
 func DecodeMessage(b []byte) (m Message, ok bool) {
 	r := codec.Read(b)
 	m.Kind, m.Stamp, m.Slots = Kind(r.Byte()), ReadStamp(&r), SlotsOf(ReadSlots(&r))
-	m.Since, m.Subject, m.Of = r.Int(), string(r.Bytes()), Term(r.Uint())
+	m.Since, m.Subject, m.Of, m.Ring = r.Int(), string(r.Bytes()), Term(r.Uint()), r.Uint()
 	for range r.Count(1) {
 		m.Absent = append(m.Absent, string(r.Bytes()))
 	}

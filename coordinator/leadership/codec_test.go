@@ -25,6 +25,7 @@ func drawMessage(t *rapid.T) Message {
 		Slots:       drawSlots(t),
 		Since:       rapid.Int64().Draw(t, "since"),
 		Subject:     rapid.String().Draw(t, "subject"),
+		Ring:        rapid.Uint64().Draw(t, "ring"),
 		Of:          rapid.Make[Term]().Draw(t, "of"),
 		Absent:      listOf(rapid.String()).Draw(t, "absent"),
 		Revocations: listOf(rapid.Make[NodeTerm]()).Draw(t, "revocations"),

@@ -22,6 +22,7 @@ func (e Confirm) apply(m *Machine) {
 // serveConfirm looks for the updates that have begun here since the term was revoked. Any others have waited for the
 // sender's grant, or for its barrier.
 func (m *Machine) serveConfirm(r *request) {
+	m.endLeaseOn(r.Slots) // later updates have to read a quorum, which has the sender's copies
 	for _, revoked := range m.terms.nodes[r.From].revocations {
 		if revoked.term >= r.Of {
 			m.emit(FindUpdates{r.ID, r.Slots, revoked.epoch})

@@ -11,6 +11,7 @@
 //	terms.go     terms, and their revocation
 //	takeover.go  what comes before a node leads in another's place
 //	confirm.go   what becomes of an update whose term was revoked
+//	lease.go     how a leader does without the quorum read
 //	round.go     one message to several nodes, which all of the above use
 //
 // Each slot is stored on N owners, and any two quorums of them overlap. A fallback is another member, which stores a copy in
@@ -38,7 +39,8 @@
 //     finish their commits, and recover their commit records.
 //  5. A member stores a copy first, and then answers with what it has revoked. An update succeeds if a quorum has stored it
 //     before the revocation of its term, or if all rivals say that they have begun no update of its slot since. Otherwise it
-//     is uncertain. The read requests of an update carry the revocation too, in case they reach the node that was skipped.
+//     is uncertain. The reads of an update and their answers carry revocations too, so most such updates are not written at
+//     all. The others backdate their strings and deletes, so that the next leader's writes win against them.
 //  6. A member refuses a commit record of a revoked term, and a coordinator is never the first to store its own record. A
 //     transaction whose record all have refused runs again. A commit without a record follows rule 5.
 //  7. A coordinator commits only if it has revoked none of the terms in which the leaders have granted its locks.
@@ -46,7 +48,17 @@
 //     anybody leads its slots again.
 //  9. So does a takeover after a restart, which loses all locks.
 //
-// Package quorum applies rules 2 and 5 to each update, and package txn rules 6 and 7. They ask [Terms].
+// # Leases
+//
+// A leader reads a quorum because some writes go around it: a DPUT, and a SET beside a fault. A lease saves that read.
+//
+//  10. A slot's first owner has a lease once the other owners have made their promises, and it has then found all their
+//     cells in its own replica. The lease ends when it gives up one of those slots, or is asked whether it has updated one.
+//  11. A node that has promised acknowledges no write to the holder's slots before it has released the holder. If the holder
+//     is silent, all other members revoke its term instead, and the node's writes then count as updates for rule 5.
+//  12. What rests on a lease counts only once another member has not known of a revocation, after the request has begun.
+//
+// Package quorum applies rules 2, 5 and 10 to 12 to each update, and package txn rules 6 and 7. They ask [Terms].
 //
 // # Why a woken leader cannot give out a job
 //

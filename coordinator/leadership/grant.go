@@ -41,6 +41,7 @@ func (m *Machine) drainRequests() {
 			m.reply(r, Answer{})
 		case !r.draining && !m.hasOlderClaim(r):
 			r.draining = true
+			m.endLeaseOn(r.Slots)
 			m.emit(Drain{r.ID, r.Slots})
 		}
 	}
@@ -60,7 +61,7 @@ func (m *Machine) isDraining(slots Slots) bool {
 // Drained says that the slots of a [Drain] have no update under way. The node then grants them.
 type Drained struct {
 	ID     ID
-	HasLed bool // this node may ever have led one of the slots
+	HasLed bool // this node may ever have led one of the slots; only members of the previous release use it
 	// Committed says that one has had a two-phase commit since it was last drained. The coordinator may still be
 	// sending the other owners their copies.
 	Committed bool

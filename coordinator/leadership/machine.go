@@ -75,6 +75,11 @@ func (e Received) apply(m *Machine) {
 		m.emit(RecoverRecords{e.ID})
 	case KindConfirm:
 		m.serveConfirm(r)
+	case KindLease:
+		m.servePromise(r)
+	case KindRelease:
+		m.endLease()
+		m.reply(r, Answer{OK: true})
 	}
 }
 

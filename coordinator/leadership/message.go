@@ -11,11 +11,13 @@ const (
 	KindBarrier             // revoke terms, and finish the commits under way
 	KindRecover             // recover the commit records
 	KindConfirm             // name the Slots that were updated since the sender's term Of was revoked
+	KindLease               // promise to tell the sender of writes around it
+	KindRelease             // give up that promise
 	numKinds
 )
 
 func (k Kind) String() string {
-	return [...]string{"Request", "Recall", "Witness", "Barrier", "Recover", "Confirm"}[k]
+	return [...]string{"Request", "Recall", "Witness", "Barrier", "Recover", "Confirm", "Lease", "Release"}[k]
 }
 
 // Message is a request to another Machine.
@@ -26,6 +28,7 @@ type Message struct {
 	Since   int64 // as in [Acquire] and [Confirm]
 	Subject string
 	Of      Term
+	Ring    uint64 // of a lease: the [Ring.ID] of the sender
 
 	// Of a barrier.
 	Absent      []string

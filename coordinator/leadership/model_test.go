@@ -79,7 +79,7 @@ func TestModelNeedsItsAssumptions(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			err := newSearch(&c.scenario, verdicts{}).explore(c.deviations)
-			if !errors.Is(err, errConflict) {
+			if !errors.Is(err, errConflict) && !errors.Is(err, errMissedPut) {
 				t.Fatalf("want a conflict, got %v", err)
 			}
 			t.Log(err)

@@ -1,6 +1,7 @@
 package leadership
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 )
@@ -9,9 +10,11 @@ import (
 
 var errConflict = errors.New("both are decided, and neither has seen the other")
 
-// checkSafety requires mutual exclusion, and that no node is skipped but the one that fails (rule 1).
+var errMissedPut = errors.New("it is decided, and has missed a put that was acknowledged before it began")
+
+// checkSafety requires mutual exclusion, that updates see earlier puts, and that no node is skipped but the one that fails (rule 1).
 func (w *world) checkSafety() error {
-	err := w.checkExclusion()
+	err := cmp.Or(w.checkExclusion(), w.checkPutsAreSeen())
 	if w.fault.splits {
 		if err != nil {
 			w.count(bothLed)
@@ -31,12 +34,23 @@ func (w *world) checkExclusion() error {
 		for b := range a - 1 {
 			first, p := w.update(a)
 			second, q := w.update(b + 1)
-			if !first.decided || !second.decided || p.slot != q.slot {
+			if !first.decided || !second.decided || p.slot != q.slot || p.protocol == leaderless || q.protocol == leaderless {
 				continue
 			}
 			w.count(bothDecided)
 			if !first.seen.has(b+1) && !second.seen.has(a) {
 				return fmt.Errorf("updates %d and %d: %w", b+1, a, errConflict)
+			}
+		}
+	}
+	return nil
+}
+
+func (w *world) checkPutsAreSeen() error {
+	for id := range w.updateIDs {
+		if u, _ := w.update(id); u.decided && u.mustSee != 0 {
+			if w.count(sawPut); u.mustSee&^u.seen != 0 {
+				return fmt.Errorf("update %d: %w", id, errMissedPut)
 			}
 		}
 	}

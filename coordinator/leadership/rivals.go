@@ -11,6 +11,7 @@ import (
 
 // Ring is who owns the slots. It is immutable.
 type Ring interface {
+	ID() uint64 // is the same for rings with the same owners
 	Members() []string
 	NumSlots() int
 	Owners(slot uint16) []string
@@ -124,6 +125,10 @@ func (e RingChanged) apply(m *Machine) {
 	}
 	for node, slots := range lost {
 		m.rivals.addOutsider(node, slots)
+	}
+	m.addFormerOwners(slices.Collect(maps.Keys(lost)))
+	if before.ring == nil || before.ring.ID() != e.Ring.ID() {
+		m.presumePromises(e.Ring.Members())
 	}
 	if !slices.Equal(before.members(), e.Ring.Members()) {
 		clear(m.takeovers.fenced) // a new member has revoked nothing

@@ -18,7 +18,8 @@ type round struct {
 	named   Slots     // by any answer
 	heard   []Process // likewise
 
-	claim   // of KindRequest and KindRecall
+	claim   // of KindRequest and KindRecall; only void is also of KindLease
+	release // of KindRelease, and of the barrier that replaces one
 	inquiry // of KindWitness
 }
 
@@ -94,6 +95,8 @@ func (e Answered) apply(m *Machine) {
 		return
 	case r.isClaim():
 		m.takeGrant(r, e.From, e.Answer)
+	case r.Kind == KindLease:
+		m.takePromise(r, e.From)
 	}
 	r.named, r.heard = SlotsOf(r.named, e.Slots), append(r.heard, e.Processes...)
 	m.ask(r, m.learnRivals(e.Rivals)...)
@@ -115,8 +118,12 @@ func (m *Machine) endRound(r *round, result Result) {
 		return
 	}
 	m.removeRound(r)
+	if r.holder != "" {
+		m.endRelease(r, result)
+		return
+	}
 	switch r.Kind {
-	case KindRequest:
+	case KindRequest, KindLease:
 		m.emit(Finish{ID: r.caller, Result: result})
 	case KindWitness:
 		m.endInquiry(r)

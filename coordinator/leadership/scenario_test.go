@@ -93,6 +93,26 @@ var exhaustiveCases = []modelCase{
 		floors:   verdicts{bothDecided: 3},
 	},
 	{
+		name: "put_beside_new_lease", level: short,
+		scenario: newScenario(threeNodes, noFault, put("B"), at("A")).with(mishaps{leases: 2}),
+		floors:   verdicts{usedLease: 1, releasedHolder: 1, sawPut: 1},
+	},
+	{
+		name: "handover_of_lease", level: short,
+		scenario: newScenario(threeNodes, noFault, at("B"), at("A")).withLease().with(mishaps{leases: 1}).withRetry(),
+		floors:   verdicts{usedLease: 1, bothDecided: 1},
+	},
+	{
+		name: "put_beside_cut_link_coarse", level: short,
+		scenario: newScenario(threeNodes, cut("AB"), put("B"), at("A")).withLease().withRetry().coarsely(),
+		floors:   verdicts{usedLease: 1, sawPut: 1, relayed: 1},
+	},
+	{
+		name: "holder_fails_coarse", level: medium,
+		scenario: newScenario(threeNodes, failing("A"), put("B"), at("A")).withLease().coarsely(),
+		floors:   verdicts{usedLease: 1, sawPut: 1, revokedHolder: 1, foundMissed: 1},
+	},
+	{
 		name: "leader_fails_coarse", level: medium,
 		scenario: newScenario(threeNodes, failing("A"), at("A"), at("B")).coarsely(),
 		floors:   verdicts{bothDecided: 10, tookOver: 50, confirmed: 300, foundMissed: 20000},
@@ -188,6 +208,32 @@ var boundedCases = []modelCase{
 		name: "stand_ins", level: short, deviations: 1,
 		scenario: newScenario(fiveNodes, noFault, at("D"), at("E"), at("D")),
 		floors:   verdicts{bothDecided: 60},
+	},
+	{
+		name: "holder_fails_in_commit", level: short, deviations: 2,
+		scenario: newScenario(threeNodes, failing("A"), put("B"), commit(withRecord, "C", "A")).withLease().with(healing).withRetry(),
+		floors:   verdicts{usedLease: 1, sawPut: 1, revokedHolder: 1},
+	},
+	{
+		name: "holder_fails_in_own_commit", level: short, deviations: 2,
+		scenario: newScenario(threeNodes, failing("A"), put("B"), commit(withoutRecord, "A", "A")).withLease().with(healing).withRetry(),
+		floors:   verdicts{usedLease: 1, sawPut: 1, revokedHolder: 1},
+	},
+	{
+		name: "promiser_restarts", level: short, deviations: 2,
+		scenario: newScenario(threeNodes, failing("B"), put("B"), at("A")).withLease().with(restarting),
+		floors:   verdicts{usedLease: 1, sawPut: 1, restarted: 1},
+	},
+	{
+		name: "put_at_new_owner", level: short, deviations: 2,
+		scenario: newScenario(leave[:2], noFault, put("C"), at("A")).withLease().after(newRing("C")),
+		floors:   verdicts{releasedHolder: 1, sawPut: 1},
+	},
+	{
+		name: "put_at_former_owner", level: medium, deviations: 4,
+		scenario: newScenario(join[2:], noFault, put("C"), at("A"), at("A")).with(mishaps{leases: 1, recalls: 2}).
+			after(newRing("A"), newRing("B"), newRing("D")),
+		floors: verdicts{usedLease: 1, sawPut: 1},
 	},
 	{
 		name: "unheard_term", level: medium, deviations: 2,
@@ -292,6 +338,14 @@ var assumptionCases = []modelCase{
 		scenario: newScenario(threeNodes, failing("C"), commit(withoutRecord, "C", "A"), at("B")).with(healing).
 			without(assumptions{readsNameRevocations: true}).after(begun(1), committing(1), unlocked(1)),
 	},
+	{
+		name: "put_without_release", deviations: 2,
+		scenario: newScenario(threeNodes, noFault, put("B"), at("A")).withLease().without(assumptions{putsEndLeases: true}),
+	},
+	{
+		name: "put_without_mark", deviations: 2,
+		scenario: newScenario(threeNodes, failing("A"), put("B"), at("A")).withLease().with(healing).without(assumptions{putsMarkSlots: true}),
+	},
 }
 
 // These are the numbers of walks in each case.
@@ -329,6 +383,11 @@ func (s scenario) with(m mishaps) scenario {
 
 func (s scenario) ledBy(leader string) scenario {
 	s.leader = leader
+	return s
+}
+
+func (s scenario) withLease() scenario {
+	s.leased = true
 	return s
 }
 

@@ -89,14 +89,19 @@ func (m *Machine) startTakeover() {
 // sendBarrier has all members revoke what this node has, and all that they have heard of some more nodes.
 func (m *Machine) sendBarrier(absent []string) {
 	for _, node := range absent {
-		if term := m.terms.nodes[node].heard; !m.terms.IsRevoked(node, term) {
-			m.emit(Revoking{NodeTerm{node, term}})
-		}
-		m.revokeHeard(node)
+		m.revokeSilent(node)
 	}
 	t := m.takeovers.running
 	t.absent, t.epoch = append(t.absent, absent...), m.terms.Epoch
 	m.askMembers(Message{Kind: KindBarrier, Absent: absent, Revocations: m.terms.allRevoked()})
+}
+
+// revokeSilent is revokeHeard at the node that has all members do so.
+func (m *Machine) revokeSilent(node string) {
+	if term := m.terms.nodes[node].heard; !m.terms.IsRevoked(node, term) {
+		m.emit(Revoking{NodeTerm{node, term}})
+	}
+	m.revokeHeard(node)
 }
 
 // askMembers sends a message to all members. Nothing waits for an absent one, which may read it when it wakes.

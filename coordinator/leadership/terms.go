@@ -34,8 +34,9 @@ type Terms struct {
 	Epoch  uint64   // grows with each revocation
 	Absent []string // see rule 1; sorted
 
-	self  string
-	nodes map[string]nodeTerms // with this node
+	self   string
+	nodes  map[string]nodeTerms // with this node
+	leases leases
 }
 
 type nodeTerms struct {

@@ -97,6 +97,10 @@ func drawScenario(random *rand.Rand, rings []testRing, f fault) scenario {
 	for range 2 + random.IntN(maxUpdates-1) {
 		s.plans = append(s.plans, drawPlan(random, &s))
 	}
+	if random.IntN(2) == 0 {
+		s.leased, s.mishaps.leases = s.leader != "", upTo(4)
+		s.plans = append(s.plans[:min(len(s.plans), maxUpdates-1)], put(nodeNames[1+random.IntN(2):][:1]))
+	}
 	return s
 }
 

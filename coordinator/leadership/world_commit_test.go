@@ -21,7 +21,7 @@ func (w *world) isLocked(p plan) bool {
 // committingSlots returns the slots for which a barrier waits at a node.
 func (w *world) committingSlots(n nodeID) slotSet {
 	return w.slotsWhere(func(u *update, p plan) bool {
-		return p.protocol != onePhase && p.coordinator == n && u.stage >= recording && u.stage != over
+		return p.hasTwoPhases() && p.coordinator == n && u.stage >= recording && u.stage != over
 	})
 }
 
@@ -88,7 +88,7 @@ func (w *world) prepare(id updateID) {
 // passBarrier has a node's transactions renew their locks before they commit.
 func (w *world) passBarrier(n nodeID) {
 	for id := range w.updateIDs {
-		if u, p := w.update(id); u.isUnderWay() && u.stage <= prepared && p.protocol != onePhase && p.coordinator == n {
+		if u, p := w.update(id); u.isUnderWay() && u.stage <= prepared && p.hasTwoPhases() && p.coordinator == n {
 			u.mustRenew = true
 		}
 	}

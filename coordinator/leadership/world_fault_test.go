@@ -64,6 +64,7 @@ type mishaps struct {
 	restarts uint8 // of the failing node
 	alarms   uint8 // a timer or the failure detector gives a machine an event
 	recalls  uint8
+	leases   uint8 // a first owner claims its slot, or asks for promises
 }
 
 func (w *world) offerReturns(o *offers) {

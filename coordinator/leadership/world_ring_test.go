@@ -74,6 +74,7 @@ func ringOf(members string, owners ...string) testRing {
 	return r
 }
 
+func (r testRing) ID() uint64                   { return fingerprint(r.groups) }
 func (r testRing) Members() []string            { return namesOf(r.members) }
 func (r testRing) NumSlots() int                { return maxSlots }
 func (r testRing) Owners(slot uint16) []string  { return namesOf(r.ownersOf(slot)) }

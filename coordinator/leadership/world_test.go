@@ -14,6 +14,7 @@ import (
 //	world_network_test.go  calls between the machines
 //	world_update_test.go   updates of one key in each slot, as in package quorum
 //	world_commit_test.go   locks and commit records, as in package txn
+//	world_lease_test.go    leases, and writes without a leader
 //	world_ring_test.go     rings and quorums
 //	world_fault_test.go    what fails
 //	world_trace_test.go    all of that in words
@@ -29,6 +30,7 @@ const (
 type scenario struct {
 	rings   []testRing // in the order in which they are published
 	leader  string     // has claimed the slots that it owns before anything fails; "": the nodes have not yet talked
+	leased  bool       // it also has a lease on the first slot
 	prelude []move     // come before all others
 	plans   []plan
 	fault   fault
@@ -44,6 +46,8 @@ type scenario struct {
 type assumptions struct {
 	commitsAmongKnownMembers bool // see [world.committers]
 	readsNameRevocations     bool // see [world.readQuorum]
+	putsEndLeases            bool // see [world.keepPromises]
+	putsMarkSlots            bool // likewise
 }
 
 func (s *scenario) allNodes() (all nodeSet) {
@@ -85,13 +89,14 @@ type node struct {
 
 	open, everOpen, committed slotSet
 	updatedIn                 [maxSlots]uint64 // the latest epoch in which an update has begun
+	leasedIn                  [maxSlots]uint64 // by [Terms.LeaseEpoch]
 
 	copies, records updateSet // these survive a restart
 }
 
 func newWorld(s *scenario, cache *snapshots) *world {
 	w := &world{scenario: s, all: s.allNodes(), snapshots: cache}
-	key := origin{s.rings[0], w.all, s.leader}
+	key := origin{s.rings[0], w.all, s.leader, s.leased}
 	if _, ok := cache.origins[key]; !ok {
 		w.startNodes()
 		cache.origins[key] = w.nodes
@@ -110,6 +115,7 @@ type origin struct {
 	ring   testRing
 	nodes  nodeSet
 	leader string
+	leased bool
 }
 
 func (w *world) startNodes() {
@@ -118,6 +124,9 @@ func (w *world) startNodes() {
 	}
 	if w.leader != "" {
 		w.warmUp(idOf(w.leader))
+	}
+	if w.leased && w.mayLease(idOf(w.leader), 0) {
+		w.takeLease(idOf(w.leader))
 	}
 }
 
@@ -135,11 +144,15 @@ func (w *world) warmUp(leader nodeID) {
 	for _, n := range slices.Concat(members, members, []nodeID{leader}) {
 		owns := func(slot uint16) bool { return w.rings[0].ownersOf(slot).has(n) }
 		w.step(n, Acquire{Slots: Slots{0, 1}.Where(owns)})
-		for w.runLocalWork(); len(w.calls) > 0; {
-			var o offers
-			w.offerCalls(&o)
-			w.play(o.fair[0])
-		}
+		w.finishCalls()
+	}
+}
+
+func (w *world) finishCalls() {
+	for w.runLocalWork(); len(w.calls) > 0; {
+		var o offers
+		w.offerCalls(&o)
+		w.play(o.fair[0])
 	}
 }
 
@@ -197,6 +210,7 @@ func (w *world) offer(o *offers) {
 		w.offerStarts(o)
 	}
 	w.offerExpiries(o)
+	w.offerLeases(o)
 	w.offerRingChanges(o)
 	w.offerMishaps(o)
 }

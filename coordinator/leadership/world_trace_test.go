@@ -113,7 +113,9 @@ func describeOutcome(to Message, a Answer) string {
 		return "has updated " + describeSlots(a.Slots)
 	case len(a.Slots) > 0:
 		return "not done with " + describeSlots(a.Slots)
-	case to.Kind == KindBarrier, to.Kind == KindRecover:
+	case to.Kind == KindLease:
+		return "promised"
+	case to.Kind == KindBarrier, to.Kind == KindRecover, to.Kind == KindRelease:
 		return "done"
 	case a.Handovers > 0:
 		return fmt.Sprintf("granted, after handover %d", a.Handovers)
@@ -122,7 +124,7 @@ func describeOutcome(to Message, a Answer) string {
 }
 
 func (p plan) String() string {
-	how := [...]string{"one phase", "without record", "with record"}[p.protocol]
+	how := [...]string{"one phase", "without record", "with record", "put"}[p.protocol]
 	return fmt.Sprintf("(slot %d at %v, by %v, %s)", p.slot, p.leader, p.coordinator, how)
 }
 
@@ -145,18 +147,22 @@ func describeList[T any](noun string, list []T) string {
 type verdict string
 
 const (
-	states        verdict = "states"
-	bothDecided   verdict = "two updates decided"
-	bothLed       verdict = "two leaders"
-	tookOver      verdict = "takeovers"
-	relayed       verdict = "relayed messages"
-	confirmed     verdict = "confirmed updates"
-	foundMissed   verdict = "missed updates"
-	lostLock      verdict = "lost locks"
-	refusedRecord verdict = "refused records"
-	recovered     verdict = "recovered records"
-	restarted     verdict = "restarts"
-	recalled      verdict = "recalls"
+	states         verdict = "states"
+	bothDecided    verdict = "two updates decided"
+	bothLed        verdict = "two leaders"
+	tookOver       verdict = "takeovers"
+	relayed        verdict = "relayed messages"
+	confirmed      verdict = "confirmed updates"
+	foundMissed    verdict = "missed updates"
+	lostLock       verdict = "lost locks"
+	refusedRecord  verdict = "refused records"
+	recovered      verdict = "recovered records"
+	restarted      verdict = "restarts"
+	recalled       verdict = "recalls"
+	usedLease      verdict = "updates under a lease"
+	releasedHolder verdict = "released holders"
+	revokedHolder  verdict = "revoked holders"
+	sawPut         verdict = "updates after a put"
 )
 
 type verdicts map[verdict]int

@@ -20,7 +20,10 @@ const (
 	onePhase protocol = iota
 	withoutRecord
 	withRecord
+	leaderless
 )
+
+func (p plan) hasTwoPhases() bool { return p.protocol == withoutRecord || p.protocol == withRecord }
 
 // at plans an update in one phase.
 func at(leader string) plan { return plan{onePhase, idOf(leader), idOf(leader), 0} }
@@ -43,9 +46,11 @@ type update struct {
 	triesLeft uint8
 	entered   bool // the leader's gate counts it
 	seen      updateSet
-	holders   nodeSet // have stored a copy
-	marked    nodeSet // of those, the ones that had revoked the term
-	decided   bool    // a client has its reply, or a node has its commit record
+	mustSee   updateSet // the puts that were acknowledged before it began
+	holder    nodeID    // of the lease that a put has to end
+	holders   nodeSet   // have stored a copy
+	marked    nodeSet   // of those, the ones that had revoked the term
+	decided   bool      // a client has its reply, or a node has its commit record
 	transaction
 }
 
@@ -58,6 +63,8 @@ const (
 	recording
 	copying
 	confirming
+	mustRelease
+	releasing
 	over
 )
 
@@ -101,7 +108,7 @@ func (w *world) slotsInUse(n nodeID) slotSet {
 func (w *world) offerStarts(o *offers) {
 	for id := range w.updateIDs {
 		u, p := w.update(id)
-		if u.stage != idle || u.triesLeft == 0 || !w.isAmongMembers(p) || p.protocol != onePhase && w.isLocked(p) {
+		if u.stage != idle || u.triesLeft == 0 || !w.isAmongMembers(p) || p.hasTwoPhases() && w.isLocked(p) {
 			continue
 		}
 		isFair := w.connects(p.coordinator, p.leader) && !w.isIsolated(p.leader)
@@ -111,8 +118,11 @@ func (w *world) offerStarts(o *offers) {
 
 // isAmongMembers reports whether the nodes of a plan may run it. A node that takes itself for no member serves no client.
 func (w *world) isAmongMembers(p plan) bool {
-	if p.protocol != onePhase && !w.committers(p.coordinator).has(p.coordinator) {
+	if p.hasTwoPhases() && !w.committers(p.coordinator).has(p.coordinator) {
 		return false
+	}
+	if p.protocol == leaderless {
+		return w.ringAt(p.leader).ownersOf(p.slot).has(p.leader)
 	}
 	return w.ringAt(p.leader).members.has(p.leader)
 }
@@ -121,8 +131,10 @@ func (w *world) offerUpdates(o *offers) {
 	for id := range w.updateIDs {
 		u, p := w.update(id)
 		switch {
-		case p.protocol != onePhase:
+		case p.hasTwoPhases():
 			w.offerCommit(o, id)
+		case u.stage == mustRelease:
+			w.offerRelease(o, id)
 		case u.stage == prepared && !w.isLocked(p):
 			o.add(true, move{do: (*world).storeAtLeader, node: p.leader, update: id})
 		}
@@ -145,13 +157,14 @@ func (w *world) offerCopies(o *offers, id updateID) {
 }
 
 // offerLateSteps has the moves that a fault can hold up for a whole takeover. An update gives up only if its coordinator
-// fails, because all others have relays.
+// fails, because all others have relays, or if a put has had the coordinator's term revoked beside a node that fails.
 func (w *world) offerLateSteps(o *offers) {
 	for id := range w.updateIDs {
 		switch u, p := w.update(id); {
-		case u.stage == prepared && p.protocol != onePhase && w.isExposed(p):
+		case u.stage == prepared && p.hasTwoPhases() && w.isExposed(p):
 			o.add(true, move{do: (*world).checkLock, node: p.coordinator, update: id})
-		case (u.stage == recording || u.stage == copying) && w.fault.mayGiveUp.has(p.coordinator):
+		case (u.stage == recording || u.stage == copying) && w.fault.mayGiveUp.has(p.coordinator),
+			u.stage == recording && u.unasked&w.fault.node != 0 && w.terms(p.coordinator).IsRevoked(p.coordinator.String(), u.term):
 			o.add(w.down, move{do: (*world).giveUp, node: p.coordinator, update: id})
 		}
 	}
@@ -162,7 +175,11 @@ func (w *world) start(m move) {
 	u, p := w.update(m.update)
 	*u = update{stage: claiming, triesLeft: u.triesLeft - 1, term: w.terms(p.coordinator).Own, ring: w.nodes[p.coordinator].ring}
 	w.say("update %d begins at %v", m.update, p.coordinator)
-	if p.protocol != onePhase {
+	if u.mustSee = w.acknowledgedPuts(p.slot); p.protocol == leaderless {
+		w.startPut(m.update)
+		return
+	}
+	if p.hasTwoPhases() {
 		w.lock(m.update)
 	}
 	if w.nodes[p.leader].open.has(p.slot) {
@@ -181,11 +198,17 @@ func (w *world) opened(id updateID) {
 	terms := w.terms(p.leader)
 	w.nodes[p.leader].updatedIn[p.slot] = terms.Epoch
 	u.stage, u.entered = prepared, true
-	u.seen = w.readQuorum(p)
-	if w.trace != nil {
-		w.say("update %d reads a quorum, and sees %v", id, describeUpdates(u.seen))
+	how := "reads a quorum"
+	if w.hasLease(p.leader, p.slot) {
+		w.count(usedLease)
+		how, u.seen = "uses the lease", w.nodes[p.leader].copies&w.updatesOf(p.slot)
+	} else {
+		u.seen = w.readQuorum(p)
 	}
-	if p.protocol != onePhase {
+	if w.trace != nil {
+		w.say("update %d %s, and sees %v", id, how, describeUpdates(u.seen))
+	}
+	if p.hasTwoPhases() {
 		w.prepare(id)
 		return
 	}
@@ -277,6 +300,8 @@ func (w *world) judgeQuorum(id updateID) {
 	r, absent := w.rings[u.ring], w.absentAt(p.coordinator)
 	switch {
 	case !r.isQuorum(p.slot, u.holders, absent), !u.holders.has(p.leader) && !u.lacksLeader:
+	case p.protocol == leaderless:
+		w.keepPromises(id)
 	case p.protocol == withRecord, !u.lacksLeader && r.isQuorum(p.slot, u.holders&^u.marked, absent):
 		w.acknowledge(id)
 	default:
@@ -295,6 +320,8 @@ func (w *world) finished(id updateID, f Finish) {
 	case u.stage == claiming:
 		w.say("update %d does not get its slot: %v", id, f.Result)
 		w.retry(id)
+	case u.stage == releasing:
+		w.released(id, f)
 	case u.stage == confirming && slices.Contains(f.Slots, p.slot):
 		w.count(foundMissed)
 		w.say("update %d is UNCERTAIN", id)
@@ -318,7 +345,7 @@ func (w *world) acknowledge(id updateID) {
 func (w *world) giveUp(m move) {
 	u, p := w.update(m.update)
 	w.say("update %d is UNCERTAIN: it has no quorum", m.update)
-	if p.protocol != onePhase {
+	if p.hasTwoPhases() {
 		w.step(p.coordinator, Abandon{u.term})
 	}
 	w.end(m.update)
@@ -327,7 +354,7 @@ func (w *world) giveUp(m move) {
 // end keeps only what can still matter, so that more states are equal. A lock stays until its leader releases it.
 func (w *world) end(id updateID) {
 	u := &w.updates[id-1]
-	ended := update{stage: over, seen: u.seen, decided: u.decided}
+	ended := update{stage: over, seen: u.seen, mustSee: u.mustSee, decided: u.decided}
 	ended.locked, ended.entered = u.locked, u.locked
 	if u.stage == recording {
 		ended.term, ended.start, ended.unasked = u.term, u.start, u.unasked

@@ -55,8 +55,8 @@ func (d *readDriver) sendLeg(l *readLeg, now time.Time) {
 
 // call sends a read to a leg's node, by the leg's path.
 func (d *readDriver) call(l *readLeg, body []byte, deadline time.Time, done func(peer.Reply)) {
-	if d.inTerm && l.owner {
-		body = d.withRevoked(l, body)
+	if d.term != 0 && l.owner {
+		body, done = d.withTerms(l, body), d.checkingTerm(l.Node, done)
 	}
 	if l.proxied {
 		d.q.router.CallProxied(d.origin, l.Node, peer.KindRead, body, deadline, done)

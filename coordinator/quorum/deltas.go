@@ -32,9 +32,6 @@ func (b *batch) collectDeltas() (bytes int) {
 		if u.Base != nil {
 			b.states[key].base = u.Base
 		}
-		if b.states[key].read.r > 0 {
-			b.q.recent.add(u.Next)
-		}
 		bytes += len(u.Next.Bytes()) + u.Delta.NumFields()*fieldCost
 		if u.Next.IsSiblingOutline() { // an owner may have yet to give the siblings their rows
 			bytes += u.Next.OmittedBytes()

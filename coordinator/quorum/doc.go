@@ -15,7 +15,7 @@
 //
 // The other ways to write are made of the same steps:
 //
-//	leader.go     [Leader.Update]: a read-modify-write is a put at its slot's leader, after a quorum read;
+//	leader.go     [Leader.Update]: a read-modify-write is a put at its slot's leader, after a quorum read or under a lease;
 //	              [Leader.Overwrite]: so is a SET, without that read
 //	onephase.go   [Leader.Commit]: a transaction of one slot; confirm.go keeps it whole until a second node has it
 //	prepare.go    [Leader.Prepare]: the first phase of two-phase commit, which replicates nothing
@@ -51,7 +51,9 @@
 // Some writes need a stage before the put, or after it:
 //
 //	admission.go        backpressure from all owners
-//	read_first.go       the quorum read before a write; origin.go often saves it
+//	read_first.go       the quorum read before a write
+//	lease.go            the lease that mostly saves it; verify.go makes that safe without a clock
+//	origin.go           the wait for the copy of a write's origin; early.go lets the origin count it
 //	final_expiry.go     whether expired data can go at once
 //	second_site.go      the wait for a second site; sites.go ships and relays cells
 //	restamp.go          last-writer-wins despite clock skew

@@ -16,9 +16,14 @@ import (
 type Feed interface {
 	Report(*wire.ChangeBatch) (heard <-chan struct{})
 	Events() wire.Events
+	HasSubscribers() bool
 	WeakRead(slot uint16)
 	SloppyRead()
 }
+
+// mayBeCached reports whether a client may cache what this node reads. Such a read takes no lease, which would miss a
+// write that a majority has, and that is announced, but not yet acknowledged.
+func (q *Quorums) mayBeCached() bool { return q.opts.Feed != nil && q.opts.Feed.HasSubscribers() }
 
 // reportSloppyRead tells the feed if a group has met its quorum with fewer owners than
 // reportWeakRead has assumed, or without the local replica.

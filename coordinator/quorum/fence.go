@@ -62,20 +62,33 @@ func (d *readDriver) retryWithOwners(g *readGroup) {
 	}
 }
 
-// withRevoked adds to a read which of the owner's terms are revoked. That owner may be the node that the takeover has
-// skipped. If it stores its own copy of a commit only after this read, it has to know that the copy is late.
-func (d *readDriver) withRevoked(l *readLeg, request []byte) []byte {
-	term, firstHop := d.q.leadership.Terms().Revoked(l.Node), l.Node
+// withTerms adds the update's term to a read, so that the answer says if it is revoked. It also adds which of the owner's
+// terms are revoked. That owner may be the node that the takeover has skipped. If it stores its own copy of a commit only
+// after this read, it has to know that the copy is late.
+func (d *readDriver) withTerms(l *readLeg, request []byte) []byte {
+	revoked, firstHop := d.q.leadership.Terms().Revoked(l.Node), l.Node
 	if l.proxied && d.q.router.RelayTo(l.Node) == "" {
 		firstHop = d.origin
 	}
-	if term == 0 || !d.q.peers.Speaks(firstHop, peer.VersionTerms) {
+	if !d.q.peers.Speaks(firstHop, peer.VersionTerms) || revoked == 0 && !d.q.peers.Speaks(l.Node, peer.VersionTerms) {
 		return request
 	}
-	return wire.ReadWithRevoked(request, uint64(term))
+	return wire.ReadWithTerms(request, wire.ReadTerms{Own: uint64(d.term), Revoked: uint64(revoked)})
 }
 
-// takeRevoked takes from the answer to a copy which of this node's terms were revoked.
+// checkingTerm returns the callback for the answer to an update's read. A revocation in it ends the term, so the update is
+// handed back before it has written.
+func (d *readDriver) checkingTerm(node string, done func(peer.Reply)) func(peer.Reply) {
+	q, term, sent := d.q, d.term, d.sentAt
+	return func(r peer.Reply) {
+		if q.takeRevoked(node, &r) < term && r.Err == nil {
+			q.validity.note(term, sent)
+		}
+		done(r)
+	}
+}
+
+// takeRevoked takes from the answer to a copy, or to the read of an update, which of this node's terms were revoked.
 func (q *Quorums) takeRevoked(node string, reply *peer.Reply) leadership.Term {
 	term, rest := wire.CutRevoked(reply.Body)
 	if term != 0 {

@@ -5,10 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/leadership"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // This file divides the keys of a read into groups, and polls the replicas of each group.
@@ -19,12 +21,14 @@ type readDriver struct {
 	q           *Quorums
 	leader      *Leader // of ordered reads
 	ring        *ring.Ring
-	origin      string    // of a forwarded read; "": none
-	began       time.Time // no cell that it reads is older than this
-	rerouteBy   time.Time // until when refused groups are read again (reroute.go)
-	beforeWrite bool      // it reads for a write, so a stand-in's own replica is brought up to date too
-	inTerm      bool      // the write is an update, so fallbacks count only as in fence.go
-	onlyQuorum  bool      // no group seeks hints
+	origin      string          // of a forwarded read; "": none
+	began       time.Time       // no cell that it reads is older than this
+	readHereAt  time.Time       // when it has last read from the local replica
+	rerouteBy   time.Time       // until when refused groups are read again (reroute.go)
+	beforeWrite bool            // it reads for a write, so a stand-in's own replica is brought up to date too
+	term        leadership.Term // if it is not 0, the write is an update, so fallbacks count only as in fence.go
+	sentAt      hlc.Timestamp   // before the first request of that update
+	onlyQuorum  bool            // no group seeks hints
 	items       []readItem
 	groups      []readGroup
 	first       int        // the groups before this one are resolved, or rerouted
@@ -65,6 +69,8 @@ type readItem struct {
 	leader     string        // as in [Read]
 	leadersAge time.Duration // as that node has answered
 	leadersNow int64         // likewise
+	localAge   time.Duration // of aged, when the local replica was read; 0: it was not
+	aged       *version.Cell // local, as it was then
 
 	strict     bool // only owners vote
 	optimistic bool // see OptimisticRead
@@ -106,7 +112,7 @@ func (d *readDriver) Reset() {
 		clear(l.got)
 		l.got, l.Body, l.Err = l.got[:0], route.KeepSmall(l.Body), nil
 	}
-	d.hasUnits, d.hasMonotonic, d.onlyQuorum, d.inTerm = false, false, false, false
+	d.hasUnits, d.hasMonotonic, d.onlyQuorum, d.term = false, false, false, 0
 	clear(d.items)
 	clear(d.asks)
 	clear(d.answers)
@@ -232,7 +238,7 @@ func (d *readDriver) pollGroups(ctx context.Context, began time.Time) {
 	for g := d.first; g < len(d.groups); g++ {
 		switch group := &d.groups[g]; {
 		case len(group.items) == 0 || group.rerouted:
-		case d.inTerm && !d.q.mayReplace(d.replacedOwners(group)):
+		case d.term != 0 && !d.q.mayReplace(d.replacedOwners(group)):
 			d.retryWithOwners(group)
 		default:
 			d.resolveGroup(group)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime"
 	"slices"
+	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/panics"
@@ -55,6 +56,9 @@ func (d *readDriver) readLocal(at int) {
 		if err != nil {
 			break
 		}
+		if it.ordered {
+			it.aged, it.localAge = it.local, d.q.replica.KeyAge(it.key)
+		}
 		omitted := it.local.OmittedBytes()
 		if size += len(it.local.Bytes()); it.mayDefer {
 			longest = max(longest, omitted) // a peer's further ones are deferred
@@ -65,6 +69,7 @@ func (d *readDriver) readLocal(at int) {
 			d.loaded += it.projection.Limit
 		}
 	}
+	d.readHereAt = time.Now()
 	if d.loaded > d.q.replica.Knobs.ReadBudget {
 		g.items = slices.DeleteFunc(g.items, func(n int32) bool { return d.items[n].err == ErrDeferred })
 	}

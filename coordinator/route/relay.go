@@ -48,7 +48,7 @@ func (rt *Router) relayTarget(asker string, body []byte) string {
 		return ""
 	}
 	for i := range asks {
-		if digest, _, known := rt.replica.Digest(asks[i].Key); !known || digest != 0 {
+		if digest, known := rt.replica.Digest(asks[i].Key); !known || digest != 0 {
 			return "" // this node's hint may be newer than the owner's copy
 		}
 	}

@@ -75,8 +75,8 @@ func (p *Participant) callWithCommands(node string, m *Message) (Response, error
 		all[i] = int32(i)
 		size += forward.EncodedSize(&m.Exec.Commands[i])
 	}
-	m.Exec.Unreachable = nil
-	p.forwarder.Annotate(node, &m.Exec, all)
+	m.Exec.Unreachable = p.forwarder.UnreachableOwners(nil, &m.Exec, all, node)
+	m.Exec.HasTerms = m.stamp.Start != 0 && !p.Leadership.IsNewcomer() // the stamp says what is revoked
 	m.Timeout += route.TransferTime(size)
 	replies := make(chan peer.Reply, 1)
 	p.sendMessage(node, m, m.append(make([]byte, 0, 64+2*len(m.Slots)+size)), time.Now().Add(maxLockWait), func(r peer.Reply) {

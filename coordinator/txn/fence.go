@@ -63,6 +63,9 @@ func (t *twoPhase) mayBeMissed(l *leader) bool {
 		return false
 	}
 	question := leadership.Confirm{Slots: leadership.SlotsOf(ownCommit(l.writes).slots), Term: t.term}
+	if l.node == "" { // its reads may rest on leases, which only this verifies
+		question.Slots = leadership.SlotsOf(l.slots)
+	}
 	if len(t.m.Leadership.Confirm(question)) == 0 {
 		return false
 	}

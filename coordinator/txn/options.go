@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/outlier"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Errors of [Run]. Nothing has taken effect after any of them, except after those of [MayHaveCommitted].
@@ -45,6 +46,8 @@ type Cluster interface {
 	Owns(slot uint16) bool
 	// NewWorkspace returns a workspace over that replica.
 	NewWorkspace(ctx context.Context) *replica.Workspace
+	// WorkspaceTime returns the timestamp for a workspace's writes to a key; 0: the present.
+	WorkspaceTime(key wire.Key) hlc.Timestamp
 	// CatchUp brings that replica up to date on some keys, as far as it can.
 	CatchUp(ctx context.Context, keys []wire.Key)
 	// ReachesOtherSite reports whether a second site may confirm a write now.
@@ -108,6 +111,8 @@ type Options struct {
 	// Ticket marks the pop of a blocked client, whose node settles the outcome even if the slot's leader dies.
 	// Merged pops run in the order of their Tickets.
 	Ticket waitq.Ticket
+	// Queued says that the client is in the wait queues already, so an element may be reserved for it.
+	Queued bool
 	// Guard judges the replies to the calls of [Txn.Finish] under their locks. Its error aborts the transaction.
 	Guard func() error
 

@@ -38,7 +38,9 @@ func (h leadershipHost) CallPreviousRelease(node string, m leadership.Message) (
 		_, err = h.Call(node, &Message{Kind: msgBarrier, Mark: afterFailure, Timeout: barrierTimeout})
 	case leadership.KindRecover:
 		_, err = h.Call(node, &Message{Kind: msgRecover, Timeout: recoverTimeout})
-	default: // an outsider is simply forgotten, and WasBypassed stands for a confirmation
+	case leadership.KindLease:
+		return leadership.Answer{}, nil
+	default: // it holds no lease, an outsider is simply forgotten, and WasBypassed stands for a confirmation
 	}
 	return leadership.Answer{OK: true}, err
 }

@@ -122,6 +122,11 @@ func (p *Participant) runShipped(req quorum.Request, x *forward.Exec, isFirst bo
 	return g, err
 }
 
+// CoordinatorOwns reports whether the coordinator has a replica of a slot, and so could run its scripts well itself.
+func (g *Guest) CoordinatorOwns(slot uint16) bool {
+	return slices.Contains(g.p.router.Ring().Lookup(slot).Owners, g.req.Origin)
+}
+
 // outcome returns what the commit has to know of the guest's writes.
 func (g *Guest) outcome(writes []wire.KeyedCell) shippedOutcome {
 	o := shippedOutcome{effects: g.effects.flags}

@@ -30,6 +30,12 @@ func (f *Feed) WeakRead(slot uint16) {
 	}
 }
 
+// HasSubscribers reports whether some node may be subscribed to this one's changes. Otherwise no cache depends on its reads.
+func (f *Feed) HasSubscribers() bool {
+	all := f.subscribers.Load()
+	return f.reads.weakUntil.Load() != nil && all != nil && len(*all) > 0
+}
+
 // SloppyRead is called before a read is answered that [IsWeak] and was not recorded by
 // WeakRead, because fallbacks have answered for owners. Within a heartbeat the subscribers
 // invalidate their clients' whole caches, and for a while they announce every report.

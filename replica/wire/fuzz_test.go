@@ -58,6 +58,7 @@ func messages(t testing.TB) []message {
 		{"leaves", AppendLeaves(nil, &leaves), func(b []byte) error { _, err := DecodeLeaves(b); return err }},
 		{"history", AppendLeafHistory(nil, history), func(b []byte) error { _, err := DecodeLeafHistory(b, leaves); return err }},
 		{"holds", AppendHolds(nil, []merkle.Leaves{leaves}), func(b []byte) error { _, err := DecodeHolds(b); return err }},
+		{"leaf request", AppendLeafRequest(nil, []uint16{5, 6, 9}), func(b []byte) error { _, err := DecodeLeafRequest(b); return err }},
 		{"held", AppendHeld(nil, []uint16{5}), func(b []byte) error { _, err := DecodeHeld(b, 1); return err }},
 		{"report", AppendReport(nil, &ChangeBatch{All: AllClients, Events: []Event{{1 << 9, "set", key, 0}, {1 << 6, "expired", key, 7}}, Changes: []Change{{Key: key, By: 3, From: 4, To: 5, Source: Origin, WeakRead: true}}}), func(b []byte) error { _, err := DecodeReport(b); return err }},
 		{"follow", AppendSubscription(nil, Subscription{Changes: true, Events: 300, Filter: &ChangeFilter{Keys: Prefixes{"k"}}}), func(b []byte) error { _, err := DecodeSubscription(b); return err }},

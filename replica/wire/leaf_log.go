@@ -19,6 +19,11 @@ import (
 //	request  n, n × leaves
 //	answer   n, n × set 2
 //
+// KindLeaves asks for the leaves of some slots. The answer leaves out those without a cell.
+//
+//	request  n, n × (first slot 2, last slot 2)
+//	answer   n, n × leaves
+//
 //	leaves   slot 2, set 2 (bit i: leaf i), hash 8 for each leaf in the set
 const (
 	leafSetBytes       = 2
@@ -81,12 +86,37 @@ func DecodeLeafHistory(body []byte, asked merkle.Leaves) (merkle.LeafHistory, er
 	return h, r.end("history of a slot's leaves")
 }
 
-// AppendHolds appends a KindHolds request to dst.
+// AppendLeafRequest appends a KindLeaves request to dst. It is short if the slots are consecutive, as those of a partition are.
+func AppendLeafRequest(dst []byte, slots []uint16) []byte {
+	var ranges []SlotRange
+	for i, slot := range slots {
+		if i == 0 || slot != slots[i-1]+1 {
+			ranges = append(ranges, SlotRange{First: slot})
+		}
+		ranges[len(ranges)-1].Last = slot
+	}
+	return appendRanges(dst, ranges)
+}
+
+// DecodeLeafRequest reads a KindLeaves request.
+func DecodeLeafRequest(body []byte) ([]uint16, error) {
+	r := reader{Reader: codec.Read(body)}
+	var slots []uint16
+	for _, s := range r.ranges() {
+		for slot := s.First; slot <= s.Last && !r.Bad; slot++ {
+			slots = append(slots, slot)
+		}
+	}
+	r.Check(len(slots) <= MaxHoldsSlots)
+	return slots, r.end("slots of leaves")
+}
+
+// AppendHolds appends a KindHolds request, or the answer to a KindLeaves request, to dst.
 func AppendHolds(dst []byte, slots []merkle.Leaves) []byte {
 	return appendList(dst, slots, AppendLeaves)
 }
 
-// DecodeHolds reads a KindHolds request.
+// DecodeHolds reads what AppendHolds has written.
 func DecodeHolds(body []byte) (slots []merkle.Leaves, err error) {
 	r := reader{Reader: codec.Read(body)}
 	n := r.Count(minLeavesBytes)

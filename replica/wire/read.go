@@ -164,7 +164,7 @@ type ReadRequest struct {
 	reader
 	Stripped    bool
 	Order       Order
-	Revoked     uint64 // see ReadWithRevoked
+	Terms       ReadTerms
 	collections bool
 	leaves      bool
 	n           int // queries not yet read
@@ -178,7 +178,7 @@ func ParseRead(body []byte) ReadRequest {
 	q.Order = Order(flags) & WithClock
 	q.Check(q.Order != flagClock)
 	if flags&flagRevoked != 0 {
-		q.Revoked = q.Uint()
+		q.Terms = ReadTerms{Own: q.Uint(), Revoked: q.Uint()}
 	}
 	q.Stripped, q.collections, q.leaves = flags&flagStripped != 0, flags&flagCollections != 0, flags&flagLeaves != 0
 	q.n = q.Count(minQueryBytes)

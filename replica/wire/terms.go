@@ -9,9 +9,9 @@ import (
 
 // This file adds terms (package leadership) to the messages that read and store cells:
 //
-//	answer to KindApply or KindHint  revokedPrefix, term uvarint, the usual answer; or only the usual answer
-//	KindRead                         flags with flagRevoked, term uvarint, the rest of the request
-//	KindRecordInTerm                 a KindCommitRecord request, receipts, their length 4, start 8, term 8
+//	KindRead of an update                     flags with flagRevoked, the two ReadTerms as uvarints, the rest of the request
+//	answer to that, to KindApply or KindHint  revokedPrefix, term uvarint, the usual answer; or only the usual answer
+//	KindRecordInTerm                          a KindCommitRecord request, receipts, their length 4, start 8, term 8
 
 // revokedPrefix is a zero in two bytes, with which no usual answer begins.
 var revokedPrefix = []byte{0x80, 0}
@@ -36,10 +36,17 @@ func CutRevoked(answer []byte) (term uint64, rest []byte) {
 	return term, r.Rest
 }
 
-// ReadWithRevoked returns a copy of a KindRead request that names the last of its receiver's terms that is revoked.
-func ReadWithRevoked(request []byte, term uint64) []byte {
-	out := append(make([]byte, 0, binary.MaxVarintLen64+len(request)), request[0]|flagRevoked)
-	return append(binary.AppendUvarint(out, term), request[1:]...)
+// ReadTerms is what the read of an update says about terms. They are 0 in any other read.
+type ReadTerms struct {
+	Own     uint64 // the update's
+	Revoked uint64 // the last of the receiver's that is revoked
+}
+
+// ReadWithTerms returns a copy of a KindRead request that names t.
+func ReadWithTerms(request []byte, t ReadTerms) []byte {
+	out := append(make([]byte, 0, 2*binary.MaxVarintLen64+len(request)), request[0]|flagRevoked)
+	out = binary.AppendUvarint(binary.AppendUvarint(out, t.Own), t.Revoked)
+	return append(out, request[1:]...)
 }
 
 // RecordTrailer is what a KindRecordInTerm request says besides its record.

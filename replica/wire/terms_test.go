@@ -91,15 +91,16 @@ func FuzzDecodeTerms(f *testing.F) {
 	})
 }
 
-func TestReadWithRevoked(t *testing.T) {
+func TestReadWithTerms(t *testing.T) {
 	queries := []Query{{Key: Key{Slot: ring.Slot([]byte("k")), Key: []byte("k")}, Digest: 9}}
 	usual := AppendRead(nil, queries, true)
-	request := ReadWithRevoked(usual, 300)
+	terms := ReadTerms{Own: 7, Revoked: 300}
+	request := ReadWithTerms(usual, terms)
 	got, stripped, err := DecodeRead(request)
 	if !reflect.DeepEqual(got, queries) || !stripped || err != nil {
 		t.Errorf("the queries become %v, stripped: %v, error: %v", got, stripped, err)
 	}
-	if with, without := ParseRead(request).Revoked, ParseRead(usual).Revoked; with != 300 || without != 0 {
-		t.Errorf("the revoked term is %d, and %d in the usual request", with, without)
+	if with, without := ParseRead(request).Terms, ParseRead(usual).Terms; with != terms || without != (ReadTerms{}) {
+		t.Errorf("the terms are %v, and %v in the usual request", with, without)
 	}
 }

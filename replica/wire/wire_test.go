@@ -362,3 +362,12 @@ func TestWritesMustBeMergeable(t *testing.T) {
 		}
 	}
 }
+
+func TestLeafRequestKeepsItsSlots(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		slots := rapid.SliceOf(rapid.Uint16Range(0, 9)).Draw(t, "slots")
+		if got, err := DecodeLeafRequest(AppendLeafRequest(nil, slots)); err != nil || !slices.Equal(got, slots) {
+			t.Fatalf("got %v, %v", got, err)
+		}
+	})
+}

@@ -32,6 +32,7 @@ const (
 	frameGoodbye // no further request is run
 	frameDelay   // why a request's answer takes long
 	frameUpgrade // the sender's next frame comes over the TLS connection (upgrade.go)
+	frameEarly   // see [Request.ReplyEarly]
 	frameTypes
 )
 

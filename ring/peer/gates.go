@@ -9,5 +9,6 @@ const (
 	VersionStartCompare Version = 9 // KindStartCompare
 	VersionTerms        Version = 9 // KindLeadership, KindRecordInTerm, KindRelayed, and the terms in locks, reads and the answers to copies
 	VersionLeaderClock  Version = 9 // wire.WithClock
+	VersionLeases       Version = 9 // KindVerify, KindLeaves, early replies, and the term and the tag in a KindExec request
 	VersionReceipts     Version = 9 // KindReceipt, and a KindDelegate request with a receipt
 )

@@ -108,6 +108,8 @@ type Options struct {
 	// CheckReply is called when the reply to a request is ready. If it fails, the caller gets the error
 	// instead. It must not block. nil: all replies are sent.
 	CheckReply func(*Request) error
+	// OnEarlyReply takes what a peer has sent with [Request.ReplyEarly]. It must not block, or keep the body. nil: that is dropped.
+	OnEarlyReply func(from string, body []byte)
 	// Observe is called with each request to or from a peer, before it is sent or served. It must not block,
 	// and may be nil.
 	Observe func(peer string, kind uint8, body []byte)

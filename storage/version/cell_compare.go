@@ -30,19 +30,6 @@ func (c *Cell) Includes(other *Cell) bool {
 // HasObserved reports whether the cell has observed every write in a context.
 func (c *Cell) HasObserved(x *Context) bool { return len(x.Past.Without(c.observed())) == 0 }
 
-// KnownDots returns the dots that any field of a collection may have observed. It is nil if the
-// cell is not a collection, or has increments or renewals of a string, which have no dots.
-func (c *Cell) KnownDots() vclock.DotSet {
-	if !c.IsCollection() || c.hasContributions() || c.hasRenewedString() {
-		return nil
-	}
-	p := c.clock()
-	for i := range c.Fields {
-		p = p.Union(c.Fields[i].Past)
-	}
-	return p
-}
-
 // WrittenAfter reports whether a version of the key was written after a Unix time in ms.
 func (c *Cell) WrittenAfter(ms int64) bool {
 	return slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Written().Millis() > ms })

@@ -215,23 +215,38 @@ func (r *orderRun) overload() {
 		time.Sleep(length)
 	}
 	var writing sync.WaitGroup
+	stalls := 0
 	r.recordDuring(5*orderRaces, r.Names(), func() {
 		for !r.hasRounds(2) {
-			slowSyncs(700*time.Millisecond, 700*time.Millisecond, 0)
-			writing.Go(func() { // the races may be idle, and a disk that stalls alone is a fault
-				client := NewClient(r.clients, r.Node("n1").Addr(), time.Minute)
-				defer client.Close()
-				if reply := FormatReply(client.Do("SET", "stall", "1")); reply != "OK" {
-					r.t.Errorf("SET in a stall: %s", reply)
-				}
-			})
-			time.Sleep(300 * time.Millisecond)
+			if r.canStallAllDisks() { // a disk that stalls alone is a fault
+				stalls++
+				slowSyncs(700*time.Millisecond, 700*time.Millisecond, 0)
+				writing.Go(r.writeInStall) // the races may be idle
+				time.Sleep(300 * time.Millisecond)
+			}
 			slowSyncs(time.Millisecond, 40*time.Millisecond, 2*time.Second)
 		}
 	})
 	writing.Wait()
+	if stalls == 0 {
+		r.t.Error("the disks have never stalled")
+	}
 	if strings.Contains(r.Log.Tail(maxLogLines), ejectedLine) {
 		r.t.Error("a stall of all disks has ejected a node")
+	}
+}
+
+// canStallAllDisks reports whether the next sync of each disk will take its delay, whatever the races log before it.
+func (r *orderRun) canStallAllDisks() bool {
+	const margin = 16 << 10
+	return !slices.ContainsFunc(r.Names(), func(name string) bool { return r.Node(name).Disk.SlowBytesLeft() < margin })
+}
+
+func (r *orderRun) writeInStall() {
+	client := NewClient(r.clients, r.Node("n1").Addr(), time.Minute)
+	defer client.Close()
+	if reply := FormatReply(client.Do("SET", "stall", "1")); reply != "OK" {
+		r.t.Errorf("SET in a stall: %s", reply)
 	}
 }
 

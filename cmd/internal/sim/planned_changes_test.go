@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strconv"
 	"strings"
 	"sync"
@@ -169,5 +170,27 @@ func TestPlannedChangesCauseNoErrors(t *testing.T) {
 			c.awaitRemoved(t, name, func() { time.Sleep(readyPoll) })
 		}
 		time.Sleep(slowestCommand)
+	})
+}
+
+// The next claims of a slot ask a node that has just left. No member dials it any more, so they must not wait for that.
+func TestLeaveHoldsUpNoWrite(t *testing.T) {
+	const slowest = 100 * time.Millisecond
+	settledCluster(t, 4, 1, func(t *testing.T, c *Cluster, rng *rand.Rand) {
+		r, writes := newRoamer(t, c, 0, rng), 0
+		defer r.close()
+		write := func() {
+			began := time.Now()
+			writes++
+			if r.send(r.conns[writes%3], fmt.Sprint("INCR n", writes%20)); time.Since(began) > slowest {
+				t.Errorf("write %d has taken %v", writes, time.Since(began))
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+		succeed(t, c.Change("n1", "leave", "n4"))
+		c.awaitRemoved(t, "n4", write)
+		for range 100 {
+			write()
+		}
 	})
 }

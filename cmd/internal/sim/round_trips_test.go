@@ -32,10 +32,12 @@ const (
 )
 
 const (
-	// tripWarmUp outlasts the time in which a new leader takes more round trips.
+	// tripWarmUp outlasts the work of a cluster that has just started.
 	tripWarmUp = 6 * time.Second
 	// tripPause outlasts what a request leaves behind, such as commit records and the memory of contention.
 	tripPause = 60 * time.Millisecond
+	// leasePause outlasts the time between two attempts of a node to get leases.
+	leasePause = 300 * time.Millisecond
 )
 
 // tripScripts are called by their names.
@@ -189,9 +191,10 @@ func (c *tripCluster) countTrips(request string) (cells []string) {
 	return cells
 }
 
-// usualTime leaves out the first try, which pays for new connections and for the first write to a slot. It returns the
-// median of three more, since a goroutine that is preempted can miss a batch.
+// usualTime leaves out the first try, which pays for new connections, and for the leadership and the lease of a slot. It
+// returns the median of three more, since a goroutine that is preempted can miss a batch.
 func (c *tripCluster) usualTime(node, request string) time.Duration {
+	time.Sleep(leasePause)
 	var times []time.Duration
 	for try := range 4 {
 		withNewKeys := strings.ReplaceAll(request, "}", fmt.Sprint("}", try))

@@ -44,11 +44,13 @@ func (n *Node) Receive(from string, m leadership.Message, reply func(leadership.
 	}
 }
 
-// isEarly reports whether a message is refused until this node has news of its sender.
+// isEarly reports whether a message is refused for now, without the machine.
 func (n *Node) isEarly(from string, m leadership.Message) bool {
 	switch m.Kind {
 	case leadership.KindRequest:
 		return n.hasResigned(from) // until this node hears that it is back, it would revoke its term again
+	case leadership.KindLease:
+		return n.leaderless.areRecent(n.replica.Uptime())
 	case leadership.KindBarrier:
 		return m.Subject == from && n.isStranger(from)
 	}

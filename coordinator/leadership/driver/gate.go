@@ -38,18 +38,18 @@ func (g *gate) admits(word uint64) bool { return word&isOpen != 0 && timeOf(word
 
 func (g *gate) leads(slot uint16) bool { return g.admits(g.slots[slot].Load()) }
 
-// enter begins a command if the slot is open, and says since when it is.
-func (g *gate) enter(slot uint16) (since int64, ok bool) {
+// enter begins a command if the slot is open.
+func (g *gate) enter(slot uint16) bool {
 	for {
 		word := g.slots[slot].Load()
 		if !g.admits(word) {
-			return 0, false
+			return false
 		}
 		if !g.slots[slot].CompareAndSwap(word, word+1) {
 			continue
 		}
 		if g.admits(word) { // closeAll changes no word, and its caller may have found the slot idle since the first check
-			return timeOf(word), true
+			return true
 		}
 		g.exit([]uint16{slot})
 	}

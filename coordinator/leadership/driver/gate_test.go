@@ -25,7 +25,7 @@ func TestGateIgnoresTheClock(t *testing.T) {
 		{func() { g.close(slots, 30) }, false},
 	} {
 		step.do()
-		_, entered := g.enter(7)
+		entered := g.enter(7)
 		if entered != step.open || g.leads(8) {
 			t.Errorf("after step %d: entered %t, and another slot is open: %t", i, entered, g.leads(8))
 		}
@@ -67,7 +67,7 @@ func TestDrainedGateAdmitsNobody(t *testing.T) {
 	for range 4 {
 		clients.Go(func() {
 			for ; !over.Load(); runtime.Gosched() {
-				_, ok := g.enter(7)
+				ok := g.enter(7)
 				if !ok {
 					continue
 				}

@@ -22,8 +22,6 @@ const (
 type Tenure struct {
 	// Term is that in which this node leads the slots. With 0 it does not, and the command runs without order.
 	Term leadership.Term
-	// Since is when the node became their leader, in Unix ms.
-	Since int64
 }
 
 // Order says how a read or a blind write can run on a slot.
@@ -100,12 +98,6 @@ func (n *Node) Release(slots []uint16) {
 // NoteCommit records that a transaction commits under its Tenure, while another node sends the copies.
 func (n *Node) NoteCommit(slots []uint16) { n.gate.markCommitted(slots) }
 
-// LeaderChanged reports whether another node may have led the slots of a Tenure so recently that a message from that
-// time can still arrive.
-func (n *Node) LeaderChanged(t Tenure) bool {
-	return t.Term == 0 || time.Now().UnixMilli()-min(t.Since, n.lastChange.Load()) < wire.MaxMessageAge.Milliseconds()
-}
-
 // MayHaveLedAfter reports whether this node may have led one of some slots after a time, in Unix ms.
 func (n *Node) MayHaveLedAfter(slots []uint16, after int64) bool {
 	return n.gate.wasOpenAfter(slots, after)
@@ -152,12 +144,10 @@ func (n *Node) runTakeover(giveUp func() bool) leadership.Result {
 func (n *Node) enter(slots []uint16) (Tenure, bool) {
 	t := Tenure{Term: n.Term()}
 	for i, slot := range slots {
-		since, ok := n.gate.enter(slot)
-		if !ok {
+		if !n.gate.enter(slot) {
 			n.Release(slots[:i])
 			return Tenure{}, false
 		}
-		t.Since = max(t.Since, since)
 	}
 	return t, true
 }

@@ -48,9 +48,13 @@ type Node struct {
 	seen       seen
 	lastID     atomic.Uint64
 	newcomer   atomic.Bool
-	draining   atomic.Bool  // mu.drains is not empty
-	lastChange atomic.Int64 // when it last acquired a slot that a rival may have led, Unix ms
+	draining   atomic.Bool // mu.drains is not empty
 	usualClaim atomic.Pointer[usualClaim]
+	stopped    atomic.Bool // Run has ended
+
+	leaderless leaderlessWrites
+	releases   sync.Map // that are running: *release, by holder
+	readLeases readLeases
 
 	mu struct {
 		sync.Mutex
@@ -79,6 +83,7 @@ func New(host Host, router *route.Router, r *replica.Replica, log *slog.Logger) 
 	n.mu.machine = leadership.New(router.Self(), rand.Uint64()|1)
 	n.mu.callers, n.mu.replies = map[leadership.ID]*caller{}, map[leadership.ID]func(leadership.Answer){}
 	n.mu.verdicts = map[string]chan struct{}{}
+	n.readLeases.given = map[string]readLease{}
 	n.terms.Store(new(n.mu.machine.Terms()))
 	n.newcomer.Store(!n.isMember(router.Self()))
 	return n
@@ -162,14 +167,11 @@ func (n *Node) apply(action leadership.Action) (later func()) {
 
 // open enters the slots for the claim's caller at once, so that it runs its command before a rival gets them back.
 func (n *Node) open(a leadership.Open, now int64) {
-	if a.RivalLed {
-		n.lastChange.Store(now)
-	}
 	n.host.CatchUpClock()
 	n.gate.open(a.Slots, now)
 	if c := n.takeCaller(a.ID); c != nil {
 		n.gate.enterAnyway(c.slots)
-		c.done <- outcome{tenure: Tenure{Term: n.Terms().Own, Since: now}}
+		c.done <- outcome{tenure: Tenure{Term: n.Terms().Own}}
 	}
 }
 
@@ -201,7 +203,11 @@ func (n *Node) perform(action leadership.Action) {
 	case leadership.Probe:
 		n.host.Spawn(func() { n.Step(leadership.Served{ID: a.ID, Reaches: n.probe(a.Node)}) })
 	case leadership.AwaitCommits:
-		n.host.Spawn(func() { n.Step(leadership.Served{ID: a.ID, Slots: n.host.AwaitCommits(QueueWait)}) })
+		n.host.Spawn(func() {
+			unfinished := n.host.AwaitCommits(QueueWait)
+			n.awaitReadLeases()
+			n.Step(leadership.Served{ID: a.ID, Slots: unfinished})
+		})
 	case leadership.RecoverRecords:
 		n.host.Spawn(func() { n.Step(leadership.Served{ID: a.ID, Slots: n.host.RecoverRecords(QueueWait)}) })
 	case leadership.FindUpdates:

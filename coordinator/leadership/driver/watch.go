@@ -2,10 +2,13 @@ package driver
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynaring/dynaring/coordinator/leadership"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -34,8 +37,20 @@ type seen struct {
 }
 
 // owners is a ring as the machine sees it.
-type owners struct{ ring *ring.Ring }
+type owners struct {
+	ring *ring.Ring
+	id   uint64
+}
 
+func ownersOf(r *ring.Ring) owners {
+	id := xxhash.New()
+	for _, s := range r.Ranges() {
+		fmt.Fprintln(id, s.Range, s.Preference.Owners, s.Preference.Pending)
+	}
+	return owners{r, id.Sum64()}
+}
+
+func (o owners) ID() uint64                  { return o.id }
 func (o owners) Members() []string           { return o.ring.Names() }
 func (o owners) NumSlots() int               { return ring.Slots }
 func (o owners) Owners(slot uint16) []string { return o.ring.Lookup(slot).Owners }
@@ -56,7 +71,7 @@ func (n *Node) refresh() {
 	n.mu.Lock()
 	r, contact := n.router.Ring(), direct.ContactEpoch()
 	if r != n.seen.ring.Load() && r != nil {
-		events = append(events, leadership.RingChanged{Ring: owners{r}})
+		events = append(events, leadership.RingChanged{Ring: ownersOf(r)})
 	}
 	if contact != n.seen.contact.Load() {
 		events = append(events, leadership.EndTerm{})
@@ -97,9 +112,10 @@ func (n *Node) isSuspected(node string) bool {
 	return !direct.Up(node) && direct.Presence(node) != peer.Running
 }
 
-// isConnecting reports whether a peer has just begun to start or to stop.
+// isConnecting reports whether a peer has just begun to start or to stop. A former member is not dialled again, although it may
+// stay connected to serve its last clients.
 func (n *Node) isConnecting(node string) bool {
-	if n.router.Direct().Up(node) || n.isSuspected(node) {
+	if n.router.Direct().Up(node) || n.isSuspected(node) || n.router.Ring().IsFormer(node) {
 		n.seen.connecting.Delete(node)
 		return false
 	}
@@ -163,10 +179,12 @@ func (n *Node) Run(ctx context.Context) {
 		select {
 		case <-watch.C:
 			n.watchPeers(outages)
+			n.releaseStalePromises()
 			slow = n.followSlowNodes(slow)
 		case <-recall.C:
 			n.Step(leadership.Recall{})
 		case <-ctx.Done():
+			n.stopped.Store(true)
 			return
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // The other flags must stay without effect there, because running nodes may have such lines:
 // if data-dir took effect, an upgraded node would start with an empty database.
 var lineFlags = append([]string{
-	"addr-mode", "compatible-with", "http-auth", "peer-tls-transition", "pipeline-order", "request-memory", "sentinel-addr", "sentinel-name", "sentinel-no-replicas",
+	"addr-mode", "compatible-with", "http-auth", "lease-reads", "peer-tls-transition", "pipeline-order", "request-memory", "sentinel-addr", "sentinel-name", "sentinel-no-replicas",
 	"tls-addr", "tls-cluster-addr", "tls-sentinel-addr", "replica-addr", "tls-replica-addr",
 	"cluster-replica-addr", "tls-cluster-replica-addr", saveToFlag,
 }, BackupFlags...)

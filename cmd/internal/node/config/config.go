@@ -132,6 +132,7 @@ type Config struct {
 	Databases     int           // how many databases clients of the plain view can select
 
 	PipelineOrder string // one of PipelineOrders
+	LeaseReads    bool   // a slot's leader answers reads by itself, which rests on clocks
 
 	Redis70 bool // announce Redis 7.0, and leave the later fields out of replies
 

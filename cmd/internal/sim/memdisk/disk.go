@@ -159,6 +159,13 @@ func (d *Disk) SetSyncDelay(low, high time.Duration) {
 	d.mu.low, d.mu.high = low, high
 }
 
+// SlowBytesLeft returns how much the running node can log before its syncs skip their delay.
+func (d *Disk) SlowBytesLeft() int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.mu.fs.earlyBytesLeft()
+}
+
 // SetFull makes the disk full, or frees it again. Logs can still be created and closed: see
 // diskFile.
 func (d *Disk) SetFull(full bool) {
@@ -343,9 +350,11 @@ type diskFile struct {
 // initialTable bytes, and each later one twice as many as the one before, up to the 1 MiB that
 // a simulated node's cache allows. So a log is slow, or out of space, only until it has a third of
 // that size.
-func (f *diskFS) early() bool {
+func (f *diskFS) early() bool { return f.earlyBytesLeft() > 0 }
+
+func (f *diskFS) earlyBytesLeft() int64 {
 	const doublings = 2
-	return f.logBytes.Load() < SlowLogBytes<<min(f.logs.Load(), doublings)
+	return SlowLogBytes<<min(f.logs.Load(), doublings) - f.logBytes.Load()
 }
 
 // grows reports whether further writes need free space.
