@@ -213,6 +213,13 @@ func (s *Store) workingSpace() uint64 {
 	return uint64(flushes + min(all, max(upper, overlap*s.space.table)))
 }
 
+// replacedBytes returns the size of the tables and blob files that compactions have replaced, but that a reader
+// still uses, or that Pebble is about to remove. Pebble 2.1 leaves out the blob files that readers use.
+func (s *Store) replacedBytes() uint64 {
+	m := engineOf(s).db.Metrics()
+	return m.Table.ZombieSize + m.Table.ObsoleteSize + m.BlobFiles.ZombieSize + m.BlobFiles.ObsoleteSize
+}
+
 func (s *Store) diskUsage(from, to []byte) (int64, error) {
 	if err := s.begin(); err != nil {
 		return 0, err

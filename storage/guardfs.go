@@ -356,7 +356,7 @@ func (f *guardFile) Write(p []byte) (int, error) {
 	}
 	written := 0
 	_, err := f.g.guardOp("write", f.name, f.policy, func() error {
-		if f.policy == abortWhenFull && !f.g.space.mayCompact(len(p)) {
+		if f.policy == abortWhenFull && !f.g.space.awaitRoomToCompact(len(p)) {
 			return errReservedForDeletes
 		}
 		n, err := f.File.Write(p[written:])

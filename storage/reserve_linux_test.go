@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -19,10 +21,14 @@ import (
 // smallDisk has limited space, for written and for preallocated files.
 type smallDisk struct {
 	vfs.FS
-	size  int // 0: as that of a large disk
+	size        int           // 0: as that of a large disk
+	removeDelay time.Duration // for a table or blob file
+
 	mu    sync.Mutex
 	free  int
 	taken map[string]int // by path
+
+	compacted, mostCompacted int // bytes that compactions have written, less those of removed tables and blob files
 }
 
 // take allocates n bytes to a file.
@@ -35,6 +41,28 @@ func (d *smallDisk) take(path string, n int) error {
 	d.free -= n
 	d.taken[path] += n
 	return nil
+}
+
+// watchCompactions begins a new count of what compactions take. It returns the free space, with the reserve.
+func (d *smallDisk) watchCompactions() (free int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.compacted, d.mostCompacted = 0, 0
+	for path, n := range d.taken {
+		if strings.HasPrefix(d.PathBase(path), reserveFile) {
+			free += n
+		}
+	}
+	return free + d.free
+}
+
+// countCompacted adds n bytes to what compactions have taken, and returns the most that they have had at once.
+func (d *smallDisk) countCompacted(n int) int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.compacted += n
+	d.mostCompacted = max(d.mostCompacted, d.compacted)
+	return d.mostCompacted
 }
 
 // leave has another program use up all but n bytes of the free space.
@@ -52,7 +80,7 @@ func (d *smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 
 func (d *smallDisk) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := d.FS.Create(path, c)
-	return smallFile{f, d, path}, err
+	return smallFile{f, d, path, c == compaction || c == blobRewrite}, err
 }
 
 func (d *smallDisk) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
@@ -72,9 +100,15 @@ func (d *smallDisk) Rename(from, to string) error {
 }
 
 func (d *smallDisk) Remove(path string) error {
+	if holdsRows(path) {
+		time.Sleep(d.removeDelay)
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.free += d.taken[path]
+	if holdsRows(path) {
+		d.compacted -= d.taken[path]
+	}
 	delete(d.taken, path)
 	return d.FS.Remove(path)
 }
@@ -92,8 +126,9 @@ func (d *smallDisk) info(path string, info vfs.FileInfo) vfs.FileInfo {
 
 type smallFile struct {
 	vfs.File
-	d    *smallDisk
-	path string
+	d         *smallDisk
+	path      string
+	compacted bool // a compaction writes it
 }
 
 func (f smallFile) Preallocate(_, n int64) error { return f.d.take(f.path, int(n)) }
@@ -101,6 +136,9 @@ func (f smallFile) Preallocate(_, n int64) error { return f.d.take(f.path, int(n
 func (f smallFile) Write(p []byte) (int, error) {
 	if err := f.d.take(f.path, len(p)); err != nil {
 		return 0, err
+	}
+	if f.compacted {
+		f.d.countCompacted(len(p))
 	}
 	return f.File.Write(p)
 }
@@ -190,9 +228,89 @@ func TestWritesStopAtTheWorkingSpace(t *testing.T) {
 	}
 }
 
+// crowdedStore has 8 MB of rows, on a disk on which another program has left it only its reserve.
+type crowdedStore struct {
+	*Store
+	disk *smallDisk
+}
+
+const crowdedRows, crowdedReserve = 2000, 6 << 20
+
+func openCrowded(t *testing.T, removeDelay time.Duration) crowdedStore {
+	const size = 64 << 20
+	d := &smallDisk{FS: vfs.NewMem(), size: size, free: size, removeDelay: removeDelay, taken: map[string]int{}}
+	o := small(d)
+	o.MinFreeBytes = crowdedReserve
+	s := opened(t, o)
+	random, value := rand.NewChaCha8([32]byte{}), make([]byte, DefaultBlobBytes-100)
+	for i := range crowdedRows {
+		random.Read(value)
+		put(t, s, fmt.Sprintf("k%04d", i), string(value), false)
+	}
+	if err := s.compactRange(t.Context(), []byte{0}, []byte{0xff}); err != nil {
+		t.Fatal(err)
+	}
+	engineOf(s).db.TestOnlyWaitForCleaning()
+	d.leave(0)
+	d.watchCompactions()
+	return crowdedStore{s, d}
+}
+
+// deleteAndCompact deletes the nth of some scattered rows, and returns the error of compacting its table.
+func (s crowdedStore) deleteAndCompact(t *testing.T, n int) error {
+	t.Helper()
+	s.space.check()
+	b := s.NewBatch()
+	b.Delete(row(fmt.Sprintf("k%04d", n*97%crowdedRows)))
+	b.MarkFreesSpace()
+	if c, err := s.Apply(b, true); err != nil || c.Wait() != nil {
+		t.Fatalf("delete %d answers %v", n, err)
+	}
+	return s.compactRange(t.Context(), []byte{0}, []byte{0xff})
+}
+
+// A scan keeps the tables that compactions have replaced, so those return no space until it ends. However many
+// follow each other, together they take only their half of the reserve, and deletes are still stored.
+func TestCompactionsBesideAScanLeaveSpaceForDeletes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := openCrowded(t, 0)
+		scan, err := engineOf(s.Store).db.NewIter(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer scan.Close()
+		for n := 0; err == nil && n < crowdedRows; n++ {
+			err = s.deleteAndCompact(t, n)
+		}
+		if most := s.disk.countCompacted(0); !isFull(err) || most > crowdedReserve/2 {
+			t.Errorf("compactions have taken %d bytes, and ended with: %v", most, err)
+		}
+		if err := s.deleteAndCompact(t, 1); !isFull(err) {
+			t.Errorf("a further compaction ends with: %v", err)
+		}
+	})
+}
+
+// Compactions can outrun the removal of the tables that they replace. They then wait for it, and do not fail.
+func TestCompactionsAwaitRemovals(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := openCrowded(t, removalWait/10)
+		for n := range 100 {
+			if err := s.deleteAndCompact(t, n); err != nil {
+				t.Fatalf("compaction %d: %v", n, err)
+			}
+		}
+		if most := s.disk.countCompacted(0); most < crowdedReserve/3 {
+			t.Errorf("compactions have taken only %d bytes, so none had to wait", most)
+		}
+	})
+}
+
 // The store fills a disk until it refuses rows, and another program may take the last bytes.
 // Every delete is still stored, writes are accepted again, and no row is lost. Compactions
-// never use more than half of the reserve.
+// never use more than half of the reserve. Deletes use the other half, so little of it may be left.
 func TestFullDiskIsEmptied(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
@@ -233,9 +351,12 @@ func TestFullDiskIsEmptied(t *testing.T) {
 				t.Errorf("the disk is full with %d MiB of rows", used>>20)
 			}
 			if others {
+				// It takes the last free bytes, but not a part of the reserve that a compaction has just given back.
+				engineOf(s).db.TestOnlyWaitForCleaning()
+				s.space.check()
 				d.leave(0)
 			}
-			n := 0
+			n, free := 0, d.watchCompactions()
 			for k, v := range values {
 				if n++; n%2 == 0 {
 					continue
@@ -248,9 +369,10 @@ func TestFullDiskIsEmptied(t *testing.T) {
 				if c, err := s.Apply(b, n%10 == 1); err != nil || c.Wait() != nil {
 					t.Fatalf("delete %d answers %v", n/2, err)
 				}
-				if held := s.space.reserve.held.Load(); held < reserve/4 {
-					t.Fatalf("only %d bytes of the reserve are left after %d deletes", held, n/2)
-				}
+			}
+			const slack = reserve / reserveParts // a log may shrink meanwhile, and two compactions may write at once
+			if most := d.countCompacted(0); most > max(reserve/2, free-reserve/2)+slack {
+				t.Errorf("compactions have taken %d of the %d bytes that were free", most, free)
 			}
 			for begun := time.Now(); tryPut(s, "k0", values["k0"], true) != nil; time.Sleep(10 * time.Millisecond) {
 				if time.Since(begun) > 20*time.Second {

@@ -40,8 +40,9 @@ type space struct {
 	full    atomic.Pointer[DiskFullError] // nil while there is space
 
 	tableSizes
-	workingSpace func() uint64 // in bytes; nil: the store is not open yet
-	working      atomic.Uint64 // the last result of workingSpace
+	workingSpace  func() uint64 // in bytes; nil: the store is not open yet
+	replacedBytes func() uint64
+	working       atomic.Uint64 // the last result of workingSpace
 
 	compactionBytes atomic.Int64 // bytes that compactions have written, and not yet removed elsewhere
 	compacting      atomic.Int32 // compactions that run now
@@ -57,6 +58,9 @@ const (
 	// deleteWait is how long a delete waits for compactions to free space, and deleteRetry how
 	// often it checks. Requests have half a second in all.
 	deleteWait, deleteRetry = 400 * time.Millisecond, 10 * time.Millisecond
+
+	// removalWait is how long a compaction waits for replaced tables to be removed.
+	removalWait = 100 * time.Millisecond
 
 	// minCredit is the least that is applied between two calls of checkDisk. Writes can overrun their
 	// limit by twice as much, in the log and in a table, so it must be far below the smallest reserve.
@@ -81,19 +85,34 @@ func (w *space) available() (free uint64, known bool) {
 // check updates the working space, refills the reserve, and decides whether batches are
 // admitted.
 func (w *space) check() {
-	if w.compacting.Load() == 0 {
-		w.compactionBytes.Store(0) // drop the accumulated error
-	}
-	if w.workingSpace != nil && w.minFree > 0 && w.waiters.Load() == 0 {
+	w.correctCompactionBytes()
+	if w.mayAskPebble() {
 		w.working.Store((w.workingSpace() + 1<<20 - 1) >> 20 << 20) // rounded up to whole MiB
 		w.reserve.refill(w.available())
 	}
 	w.checkDisk()
 }
 
-// checkDisk decides whether batches are admitted, without asking Pebble. Writers must use it:
-// Pebble does not report its metrics while it writes its MANIFEST, and that may be the write
-// that waits for space.
+// mayAskPebble reports whether Pebble's metrics are needed, and available. It does not report them while it writes
+// its MANIFEST, and that may be the write that waits for space.
+func (w *space) mayAskPebble() bool {
+	return w.workingSpace != nil && w.minFree > 0 && w.waiters.Load() == 0
+}
+
+// correctCompactionBytes drops the accumulated error while no compaction runs. Replaced tables that are still there go
+// on counting against the compactions' half, or the next compaction would take that of the deletes.
+func (w *space) correctCompactionBytes() {
+	counted, pending := w.compactionBytes.Load(), uint64(0)
+	if counted == 0 || w.compacting.Load() > 0 {
+		return
+	}
+	if w.mayAskPebble() {
+		pending = min(w.replacedBytes(), w.reserveBytes()/2)
+	}
+	w.compactionBytes.CompareAndSwap(counted, min(counted, int64(pending))) // or the next check does it
+}
+
+// checkDisk decides whether batches are admitted, without asking Pebble. Writers must use it.
 func (w *space) checkDisk() {
 	held := w.reserve.held.Load()
 	beside, known := w.available()
@@ -174,6 +193,18 @@ func (w *space) mayCompact(n int) bool {
 	free, compacting, half := int64(beside+w.reserve.held.Load()), w.compactionBytes.Load(), int64(w.reserveBytes()/2)
 	deletes := min(half, free+compacting-half) // what is left of their half
 	return !known || free-int64(n) >= max(deletes, half/8)
+}
+
+// awaitRoomToCompact is mayCompact for a compaction that has begun. Pebble removes the inputs of earlier ones in the
+// background, so it waits a moment for that. A failure would pause all compactions for longer than a delete waits.
+func (w *space) awaitRoomToCompact(n int) bool {
+	for waited := time.Duration(0); !w.mayCompact(n); waited += deleteRetry {
+		if waited >= removalWait {
+			return false
+		}
+		time.Sleep(deleteRetry)
+	}
+	return true
 }
 
 // tableRemoved records that a table or a blob file of n bytes was removed.
