@@ -19,6 +19,8 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // evictionRun is a bounded cache under random faults. Everything in it follows from the seed.
@@ -206,7 +208,7 @@ func (h *cacheHistory) check(cells Cells, now int64, rules Rules) (broken []stri
 	}
 	for _, k := range h.keys {
 		cell := cells[k.cellName()]
-		wrong := k.judge(cell.Siblings(now), rules.Durable)
+		wrong := k.judge(cell, now, rules.Durable)
 		if wrong == "" && rules.Clocks && k.pinnedTo != "" {
 			if _, visible := cell.Winner(now); !visible {
 				wrong = "an eviction hides a concurrent write"
@@ -225,18 +227,28 @@ func (h *cacheHistory) check(cells Cells, now int64, rules Rules) (broken []stri
 	return broken
 }
 
-// judge says what is wrong if the key ends with these siblings; "" if nothing is.
-func (k *cacheKey) judge(siblings []version.Sibling, eventsProve bool) string {
+// judge says what is wrong if the key ends with this cell; "" if nothing is.
+func (k *cacheKey) judge(cell *version.Cell, now int64, eventsProve bool) string {
+	siblings := cell.Siblings(now)
 	isPin := func(s version.Sibling) bool { return s.Version.Expiry == 0 && string(s.Value) == k.pinnedTo }
 	switch {
 	case k.protected && (k.events > 0 || k.created && len(siblings) == 0):
 		return "a key was evicted that the settings protect"
 	case k.pinnedTo != "" && !slices.ContainsFunc(siblings, isPin):
 		return "a write that took the expiry away is lost"
-	case len(siblings) > 0 && (k.gone || eventsProve && k.events > 0 && !k.pinning):
+	case len(siblings) > 0 && (k.gone || eventsProve && k.events > 0 && !k.pinning) && !hidesFirstAttempt(cell, now):
 		return "an evicted key has returned"
 	}
 	return ""
+}
+
+// hidesFirstAttempt reports whether a key that was written once has had two strings, of which the later one is evicted, and
+// hides the other. Its SET was then repeated at another leader. The first attempt is concurrent with the eviction, and so stays as a sibling.
+func hidesFirstAttempt(cell *version.Cell, now int64) bool {
+	if _, visible := cell.Winner(now); visible || cell.IsCollection() {
+		return false
+	}
+	return slices.ContainsFunc(cell.Versions, func(v version.Version) bool { return isFreed(v) || v.Dead(now) && len(v.Past) > 0 })
 }
 
 // String counts what has happened to the keys.
@@ -258,11 +270,18 @@ func (h *cacheHistory) String() string {
 
 func TestEvictionCheckerFindsViolations(t *testing.T) {
 	t.Parallel()
-	volatile := []version.Sibling{{Version: &version.Version{Expiry: 1}, Value: []byte("v")}}
-	pin := []version.Sibling{{Version: new(version.Version), Value: []byte("pinned")}}
+	const now = 10
+	dotOf := func(node uint64) vclock.Dot { return vclock.Dot{Actor: vclock.Actor{ID: node}, Counter: 1} }
+	value := version.Version{Dot: dotOf(1), Time: 2, Expiry: 2 * now, Value: []byte("v")}
+	volatile := []version.Version{value}
+	pin := []version.Version{{Dot: dotOf(1), Value: []byte("pinned")}}
+	besideTombstone := func(at hlc.Timestamp, past vclock.DotSet) []version.Version {
+		return []version.Version{value, {Dot: dotOf(3), Time: at, Past: past, Flags: version.Tombstone}}
+	}
+	repeat := vclock.DotSet{}.With(dotOf(2), 1)
 	for name, c := range map[string]struct {
 		key      cacheKey
-		siblings []version.Sibling
+		versions []version.Version
 		wrong    bool
 	}{
 		"evicted":                      {cacheKey{created: true, gone: true, events: 1}, nil, false},
@@ -274,8 +293,11 @@ func TestEvictionCheckerFindsViolations(t *testing.T) {
 		"pinned, with the old value":   {cacheKey{pinning: true, pinnedTo: "pinned"}, volatile, true},
 		"gone, and back":               {cacheKey{gone: true}, volatile, true},
 		"back after an event":          {cacheKey{events: 1}, volatile, true},
+		"a hidden first attempt":       {cacheKey{gone: true}, besideTombstone(3, repeat), false},
+		"a visible first attempt":      {cacheKey{gone: true}, besideTombstone(1, repeat), true},
+		"hidden, but not replaced":     {cacheKey{gone: true}, besideTombstone(3, nil), true},
 	} {
-		if said := c.key.judge(c.siblings, true); (said != "") != c.wrong {
+		if said := c.key.judge(version.NewCell(c.versions, nil), now, true); (said != "") != c.wrong {
 			t.Errorf("%s: %s", name, cmp.Or(said, "nothing is wrong"))
 		}
 	}
