@@ -22,6 +22,7 @@ type lane struct {
 	group group
 	locks slotLocks
 
+	groupBegan   atomic.Int64 // Unix ms at which the group began whose writes are not visible yet; 0: none
 	syncingSince atomic.Int64 // Unix ns at which the commit began that the syncer waits for; 0: none
 }
 

@@ -45,6 +45,7 @@
 //	reroute.go          reading again when a read meets a change of owners
 //	fence.go            which updates are uncertain, because the slot's next leader may have missed them
 //	ordered_read.go     [Leader.Read]: a read whose quorum includes the slot's leader
+//	renewal_order.go    has it wait for a write that may renew an expired key
 //	unit.go             reading several keys of a slot at one moment
 //	repair.go           read repair; monotonic.go completes it for WATCH
 //

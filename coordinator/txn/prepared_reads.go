@@ -2,6 +2,7 @@ package txn
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -16,6 +17,11 @@ const barrierTimeout = time.Second
 
 // IsPrepared implements [quorum.Participant].
 func (p *Participant) IsPrepared(key wire.Key) bool { return p.locks.writerOf(key) != nil }
+
+// PreparingSince implements [quorum.Participant].
+func (p *Participant) PreparingSince(slot uint16) int64 {
+	return cmp.Or(p.locks.firstPrepareIn(slot), math.MaxInt64)
+}
 
 // AwaitPrepared implements [quorum.Participant]. A transaction that takes long may still be running, and a read can then
 // come before it. Only its coordinator knows: a barrier there ends at once unless a commit has begun.
