@@ -561,6 +561,22 @@ func TestNewcomerWaitsWithItsCommit(t *testing.T) {
 	})
 }
 
+// At a founding, a node's first takeover can precede its connections, and the witnesses may not know all members yet. That is no fault.
+func TestNewcomerWaitsForItsConnections(t *testing.T) {
+	t.Parallel()
+	withNewcomer(t, func(r *termRig, newcomer *node, spreadRing func()) {
+		r.connectLater(newcomer, r.leader)
+		for _, witness := range []*node{r.second, r.third} {
+			r.disconnect(witness.name, r.leader.name, peer.Gone)
+			time.AfterFunc(time.Second/2, func() { r.cut(witness.name, r.leader.name, false) })
+		}
+		spreadRing()
+		time.Sleep(time.Second)
+		revoked := newcomer.Leadership.Counters.RevokedTerms.Load()
+		r.want("its revocations, and whether it is still a newcomer", fmt.Sprint(revoked, newcomer.Leadership.IsNewcomer()), "0 false")
+	})
+}
+
 // Rule 6: neither does such a node store a record, whose term may be revoked. The transaction does without it.
 func TestNewcomerStoresNoRecord(t *testing.T) {
 	t.Parallel()

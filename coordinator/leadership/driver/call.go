@@ -80,9 +80,9 @@ func (n *Node) send(s leadership.Send) {
 		switch {
 		case isSkipped():
 			n.Step(leadership.PeerResigned{Node: s.To})
-		case !n.router.Direct().Up(s.To):
+		case !n.router.Direct().Up(s.To) && !n.awaitsConnection(s.To):
 			n.Step(leadership.Unanswered{Round: s.Round, From: s.To, Witnesses: n.witnessesOf(s.To)})
-		default: // it is busy, or the connection is just breaking
+		default: // it is busy, or the connection is just being made or breaking
 			time.AfterFunc(route.PollInterval, func() { answered(leadership.Answer{}) })
 		}
 	}

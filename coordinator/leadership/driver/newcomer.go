@@ -17,6 +17,10 @@ import (
 // IsNewcomer reports whether this node must neither commit a transaction nor store another's record yet.
 func (n *Node) IsNewcomer() bool { return n.newcomer.Load() }
 
+// awaitsConnection reports whether a newcomer is still connecting to a member. It asks no witness meanwhile: at a founding
+// that may not know the member yet, whose term would then be revoked without a fault.
+func (n *Node) awaitsConnection(node string) bool { return n.IsNewcomer() && n.isConnecting(node) }
+
 // isMember reports whether a node is in this node's ring.
 func (n *Node) isMember(node string) bool {
 	r := n.router.Ring()
