@@ -22,7 +22,7 @@ import (
 type smallDisk struct {
 	vfs.FS
 	size        int           // 0: as that of a large disk
-	removeDelay time.Duration // for a table or blob file
+	removeDelay time.Duration // for a table or blob file, but not for the tiny one of a few deletes
 
 	mu    sync.Mutex
 	free  int
@@ -100,7 +100,7 @@ func (d *smallDisk) Rename(from, to string) error {
 }
 
 func (d *smallDisk) Remove(path string) error {
-	if holdsRows(path) {
+	if info, err := d.FS.Stat(path); err == nil && holdsRows(path) && info.Size() > minTable/2 {
 		time.Sleep(d.removeDelay)
 	}
 	d.mu.Lock()
