@@ -22,7 +22,7 @@
 //   - Anti-entropy skips what has equal hashes, within a site and between sites (antientropy, replica/serve).
 //   - An old owner drops a slot whose leaves all owners have had (replica/drop_slots.go; invariant: no lost writes).
 //   - A replica with the same leaf confirms a quorum read without reading the row (replica/leaf_read.go;
-//     invariant: read your writes). Packages quorum and forward of the coordinator send the leaves.
+//     invariant: read your writes). Package quorum of the coordinator sends the leaves.
 //   - A replica with the same leaf merges a write into the sender's copy of the cell instead of its own
 //     (replica/leaf_write.go; invariants: no lost writes, unique dots).
 //   - DBSIZE and backups take one owner's word for the owners with the same hash (coordinator/keyspace,
