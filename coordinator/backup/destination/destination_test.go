@@ -268,10 +268,14 @@ func TestAbandonedUploadsAreAborted(t *testing.T) {
 	t.Parallel()
 	s, o := startFakeS3(t)
 	f := must(ParseFolder("s3://bucket/p", o))(t)
-	running, killed := NewName(1, "", time.Now(), Manual), NewName(1, "", time.Now().Add(-2*uploadAbandonedAfter), BGSave)
-	s.Uploads = map[string][]byte{"p/" + running: nil, "p/" + killed: nil, "p/foreign": nil}
+	long := time.Now().Add(-2 * uploadAbandonedAfter)
+	running, killed := NewName(1, "", time.Now(), Manual), NewName(1, "", long, BGSave)
+	s.Uploads, s.Begun = map[string][]byte{"p/" + running: nil}, map[string]time.Time{}
+	for _, name := range []string{killed, PartialName(killed), PartialName("b.rdb"), "foreign.rdb"} {
+		s.Uploads["p/"+name], s.Begun["p/"+name] = nil, long
+	}
 	mustSave(t, f, "b.rdb", []byte("x"))
-	if _, uploads := s.Keys(); !slices.Equal(uploads, []string{"p/" + running, "p/foreign"}) {
+	if _, uploads := s.Keys(); !slices.Equal(uploads, []string{"p/" + running, "p/foreign.rdb"}) {
 		t.Errorf("the unfinished uploads are %v", uploads)
 	}
 }
@@ -354,14 +358,7 @@ func TestAWSFiles(t *testing.T) {
 	_, o := startFakeS3(t)
 	t.Setenv("AWS_ACCESS_KEY_ID", "")
 	t.Setenv("AWS_PROFILE", "backups")
-	setFile := func(variable, text string) {
-		path := filepath.Join(t.TempDir(), "file")
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		t.Setenv(variable, path)
-	}
-	setFile("AWS_CONFIG_FILE", "[profile backups]\nregion = test\nendpoint_url = "+o.Endpoint+"\ns3 =\n  max_concurrent_requests = 2\n")
+	setFile(t, "AWS_CONFIG_FILE", "[profile backups]\nregion = test\nendpoint_url = "+o.Endpoint+"\ns3 =\n  max_concurrent_requests = 2\n")
 	const secret = "aws_secret_access_key = " + testSecret
 	for text, want := range map[string]string{
 		"[backups]\naws_access_key_id = " + testKeyID + "\n" + secret:           "<nil>",
@@ -371,7 +368,7 @@ func TestAWSFiles(t *testing.T) {
 		"[backups " + secret: "no S3 credentials",
 		"[default]\n":        "no S3 credentials",
 	} {
-		setFile("AWS_SHARED_CREDENTIALS_FILE", text)
+		setFile(t, "AWS_SHARED_CREDENTIALS_FILE", text)
 		f := must(ParseFolder("s3://bucket", S3Options{}))(t)
 		if endpoint := f.store.(*bucket).client.EndpointURL().String(); endpoint != o.Endpoint {
 			t.Fatalf("the endpoint is %s", endpoint)

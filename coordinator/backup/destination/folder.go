@@ -3,6 +3,7 @@ package destination
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -12,6 +13,9 @@ import (
 
 // UnknownSize is the estimate for a backup that may have any size.
 const UnknownSize = math.MaxInt64
+
+// ErrInDoubt matches the error of a Commit that may have succeeded.
+var ErrInDoubt = errors.New("S3 has not confirmed the end of the upload")
 
 // Folder is a directory, or a prefix in an S3 bucket.
 type Folder struct{ store store }
@@ -29,7 +33,7 @@ type store interface {
 type Upload interface {
 	io.Writer
 	// Commit makes the backup durable under its name, in place of an older file of that name. It
-	// fails if a write has failed.
+	// fails if a write has failed. After [ErrInDoubt], the name has either file, whole.
 	Commit() error
 	// Abort removes what was written. It does nothing after a successful Commit, so defer it.
 	Abort()

@@ -5,12 +5,14 @@ import (
 	"math/rand/v2"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 )
 
 const (
-	rdbSuffix  = ".rdb"
-	gzipSuffix = ".gz"
+	partialPrefix = "partial-"
+	rdbSuffix     = ".rdb"
+	gzipSuffix    = ".gz"
 
 	// timeLayout sorts as time does, and has no colon, which some file systems refuse.
 	timeLayout = "20060102T150405.000Z"
@@ -50,7 +52,10 @@ func NewName(cluster uint64, site string, at time.Time, kind Kind) string {
 
 // PartialName returns the name for a backup that lacks slots. So it replaces no complete one, and is no [Backup] of its
 // folder: it is neither the newest, nor pruned.
-func PartialName(name string) string { return "partial-" + name }
+func PartialName(name string) string { return partialPrefix + name }
+
+// completeName is the inverse of PartialName, and leaves other names as they are.
+func completeName(name string) string { return strings.TrimPrefix(name, partialPrefix) }
 
 // parseName is the inverse of NewName. It leaves the size to the caller.
 func parseName(name string) (_ Backup, ok bool) {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -27,7 +28,8 @@ type bucket struct {
 	name   string
 	prefix string // empty, or ends in a slash
 
-	resumeDelay time.Duration // tests shorten it
+	answered              atomic.Bool   // the server has answered some request
+	maxOutage, firstPause time.Duration // tests shorten them
 }
 
 // newBucket takes BUCKET/PREFIX.
@@ -40,16 +42,24 @@ func newBucket(location string, o S3Options) (*bucket, error) {
 		prefix += "/"
 	}
 	client, err := o.newClient()
-	return &bucket{client: client, name: name, prefix: prefix, resumeDelay: resumeDelay}, err
+	return &bucket{client: client, name: name, prefix: prefix, maxOutage: maxOutage, firstPause: firstRetryPause}, err
 }
 
 func (b *bucket) path(name string) string { return "s3://" + b.name + "/" + b.prefix + name }
 
-func (b *bucket) list(ctx context.Context) ([]Backup, error) {
+func (b *bucket) list(ctx context.Context) (backups []Backup, _ error) {
+	err := b.retry(ctx, func() (err error) {
+		backups, err = b.listOnce(ctx)
+		return err
+	})
+	return backups, b.explain("", err)
+}
+
+func (b *bucket) listOnce(ctx context.Context) ([]Backup, error) {
 	var backups []Backup
 	for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix}) {
 		if object.Err != nil {
-			return nil, b.explain("", object.Err)
+			return nil, object.Err
 		}
 		if backup, ok := parseName(strings.TrimPrefix(object.Key, b.prefix)); ok {
 			backup.Size = object.Size
@@ -60,7 +70,8 @@ func (b *bucket) list(ctx context.Context) ([]Backup, error) {
 }
 
 func (b *bucket) remove(ctx context.Context, name string) error {
-	return b.explain(name, b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
+	err := b.retry(ctx, func() error { return b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}) })
+	return b.explain(name, err)
 }
 
 // s3Advice says what to do about the error codes of S3. The server's own message is not shown

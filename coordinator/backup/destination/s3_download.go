@@ -7,18 +7,8 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/minio/minio-go/v7"
-
-	"github.com/dynaring/dynaring/storage/wakeup"
-)
-
-const (
-	// maxResumes bounds how often in a row a download is resumed without getting a byte.
-	maxResumes = 6
-	// resumeDelay is the pause before the second of those attempts. It doubles for each further one.
-	resumeDelay = time.Second
 )
 
 var (
@@ -34,23 +24,27 @@ type download struct {
 	name   string
 	etag   string
 	size   int64 // -1: the server has not said
-	delay  time.Duration
 
-	body    io.ReadCloser
-	offset  int64
-	resumes int   // since the last byte
-	err     error // final
+	body   io.ReadCloser
+	offset int64
+	outage backoff // since the last byte
+	err    error   // final
 }
 
 func (b *bucket) open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
 	// Close may come while another goroutine reads, so it ends the requests by their context.
 	ctx, cancel := context.WithCancel(ctx)
-	body, info, _, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
+	var body io.ReadCloser
+	var info minio.ObjectInfo
+	err := b.retry(ctx, func() (err error) {
+		body, info, _, err = b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
+		return err
+	})
 	if err != nil {
 		cancel()
 		return nil, 0, b.explain(name, err)
 	}
-	d := &download{ctx: ctx, bucket: b, name: name, etag: info.ETag, size: info.Size, delay: b.resumeDelay, body: body}
+	d := &download{ctx: ctx, bucket: b, name: name, etag: info.ETag, size: info.Size, body: body}
 	return cancelingReader{d, cancel}, max(info.Size, 0), nil
 }
 
@@ -68,7 +62,7 @@ func (d *download) Read(p []byte) (int, error) {
 	for d.err == nil {
 		n, err := d.body.Read(p)
 		if d.offset += int64(n); n > 0 {
-			d.resumes = 0
+			d.outage = backoff{}
 		}
 		switch {
 		case d.offset == d.size, err == io.EOF && d.size < 0:
@@ -87,14 +81,13 @@ func (d *download) Read(p []byte) (int, error) {
 
 // resume replaces the body that has failed with cause.
 func (d *download) resume(cause error) error {
-	for d.resumes < maxResumes && !isFinal(cause) {
-		if wakeup.Sleep(d.ctx, d.delay*time.Duration(1<<d.resumes>>1)) != nil {
-			return d.ctx.Err()
-		}
-		d.resumes++
+	for d.bucket.awaitRetry(d.ctx, &d.outage, cause) {
 		if cause = d.requestRest(); cause == nil {
 			return nil
 		}
+	}
+	if err := d.ctx.Err(); err != nil {
+		return err
 	}
 	// The cause is not wrapped: an EOF in it would be taken for the end of a truncated file.
 	return fmt.Errorf("the download broke off after %d bytes, which says nothing about the file, so try again: %v",
@@ -121,11 +114,4 @@ func (d *download) requestRest() error {
 	}
 	body.Close()
 	return err
-}
-
-// isFinal reports whether another request would end the same way.
-func isFinal(err error) bool {
-	status := minio.ToErrorResponse(err).StatusCode
-	refused := status/100 == 4 && status != http.StatusRequestTimeout && status != http.StatusTooManyRequests
-	return refused || err == errReplaced || err == errNoRanges
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dynaring/dynaring/coordinator/backup/destination/s3test"
 )
@@ -16,7 +17,7 @@ func startDownloads(t *testing.T, data []byte) (*s3test.Server, *Folder) {
 	s, o := startFakeS3(t)
 	s.Objects["b.rdb"] = data
 	f := must(ParseFolder("s3://bucket", o))(t)
-	f.store.(*bucket).resumeDelay = 0
+	f.store.(*bucket).firstPause = 0
 	return s, f
 }
 
@@ -26,7 +27,7 @@ func TestDownloadIsResumedWhileItAdvances(t *testing.T) {
 	s, f := startDownloads(t, data)
 	requests := 0
 	s.OnGet = func(*http.Request) (int, string) {
-		if requests++; requests%maxResumes != 0 {
+		if requests++; requests%6 != 0 {
 			return 0, ""
 		}
 		return 7001, ""
@@ -52,6 +53,7 @@ func TestFailedReadIsNoDamage(t *testing.T) {
 		},
 	} {
 		s, f := startDownloads(t, data)
+		f.store.(*bucket).maxOutage = time.Second
 		s.OnGet = func(r *http.Request) (int, string) {
 			if r.Header.Get("Range") == "" {
 				return 500, ""

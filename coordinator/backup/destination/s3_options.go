@@ -8,18 +8,14 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
-	"gopkg.in/ini.v1"
 
 	"github.com/dynaring/dynaring/coordinator/backup/stall"
 )
@@ -29,18 +25,11 @@ const (
 
 	s3DialTimeout  = 5 * time.Second
 	s3StallTimeout = 30 * time.Second // without a byte in either direction
-	s3Attempts     = 6                // of each request
 )
 
-// These errors quote nothing, because the text at fault may hold a secret.
-var (
-	errEndpoint = errors.New("the S3 endpoint (--s3-endpoint, or AWS_ENDPOINT_URL) is malformed: " +
-		"write https://HOST[:PORT] or http://HOST[:PORT], without a bucket or a key")
-	errNoCredentials = errors.New("there are no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, " +
-		"or AWS_PROFILE for a profile in ~/.aws, or use --s3-instance-role")
-	errAWSFile = errors.New("a file of AWS settings (~/.aws/config or ~/.aws/credentials) cannot be read, " +
-		"or has a line that is not NAME = VALUE")
-)
+// errEndpoint quotes nothing, because the text at fault may hold a secret.
+var errEndpoint = errors.New("the S3 endpoint (--s3-endpoint, or AWS_ENDPOINT_URL) is malformed: " +
+	"write https://HOST[:PORT] or http://HOST[:PORT], without a bucket or a key")
 
 // S3Flags are the names of the flags that [S3Options.Register] defines.
 var S3Flags = []string{"s3-endpoint", "s3-region", "s3-instance-role"}
@@ -63,25 +52,33 @@ func (o *S3Options) Register(fs *flag.FlagSet) {
 
 // newClient returns a client that has not used the network yet.
 func (o S3Options) newClient() (*minio.Core, error) {
-	profile, err := readProfile()
+	config, err := readAWSConfig()
 	if err != nil {
 		return nil, err
 	}
-	endpoint, err := parseEndpoint(cmp.Or(o.Endpoint, getenv("AWS_ENDPOINT_URL_S3"), getenv("AWS_ENDPOINT_URL"),
-		profile["endpoint_url"], amazonEndpoint))
+	configured, err := config.endpoint("s3")
+	if err != nil && o.Endpoint == "" {
+		return nil, err
+	}
+	endpoint, err := parseEndpoint(cmp.Or(o.Endpoint, configured, amazonEndpoint))
 	if err != nil {
 		return nil, err
 	}
-	transport, err := newTransport(cmp.Or(getenv("AWS_CA_BUNDLE"), profile["ca_bundle"]))
+	transport, err := newTransport(cmp.Or(getenv("AWS_CA_BUNDLE"), config.setting(config.chosen, "ca_bundle")))
+	if err != nil {
+		return nil, err
+	}
+	region := cmp.Or(o.Region, getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"), config.setting(config.chosen, "region"))
+	creds, err := o.credentials(config, region)
 	if err != nil {
 		return nil, err
 	}
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds:      o.credentials(),
+		Creds:      creds,
 		Secure:     endpoint.Scheme == "https",
-		Region:     cmp.Or(o.Region, getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"), profile["region"]),
+		Region:     region,
 		Transport:  transport,
-		MaxRetries: s3Attempts,
+		MaxRetries: libraryAttempts,
 	})
 	if err != nil {
 		return nil, errEndpoint
@@ -91,53 +88,6 @@ func (o S3Options) newClient() (*minio.Core, error) {
 
 // getenv ignores the carriage return that a file of variables from Windows leaves.
 func getenv(name string) string { return strings.TrimSpace(os.Getenv(name)) }
-
-func (o S3Options) credentials() *credentials.Credentials {
-	id, secret := getenv("AWS_ACCESS_KEY_ID"), getenv("AWS_SECRET_ACCESS_KEY")
-	switch {
-	case o.InstanceRole:
-		return credentials.NewIAM("")
-	case id != "" && secret != "":
-		return credentials.NewStaticV4(id, secret, getenv("AWS_SESSION_TOKEN"))
-	}
-	return credentials.New(&profileCredentials{})
-}
-
-// profileCredentials are those of the profile in ~/.aws. They are never anonymous.
-type profileCredentials struct{ credentials.FileAWSCredentials }
-
-func (p *profileCredentials) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
-	value, err := p.FileAWSCredentials.RetrieveWithCredContext(c)
-	switch {
-	case ini.IsErrDelimiterNotFound(err), ini.IsErrEmptyKeyName(err):
-		return value, errAWSFile
-	case err == nil && value.AccessKeyID == "", errors.Is(err, fs.ErrNotExist):
-		return value, errNoCredentials
-	case err != nil:
-		// After a colon, the parser of the file quotes the line at fault.
-		reason, _, _ := strings.Cut(err.Error(), ": ")
-		return value, fmt.Errorf("%w (the profile: %s)", errNoCredentials, reason)
-	}
-	return value, nil
-}
-
-// readProfile returns the settings of the chosen profile in ~/.aws/config, if there is one. The
-// client library takes only credentials from it.
-func readProfile() (map[string]string, error) {
-	home, _ := os.UserHomeDir() // a service may have none
-	file, err := ini.Load(cmp.Or(getenv("AWS_CONFIG_FILE"), filepath.Join("/", home, ".aws", "config")))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, errAWSFile
-	}
-	section := cmp.Or(getenv("AWS_PROFILE"), "default")
-	if file.HasSection("profile " + section) {
-		section = "profile " + section
-	}
-	return file.Section(section).KeysHash(), nil
-}
 
 // parseEndpoint takes a host without a scheme for HTTPS.
 func parseEndpoint(text string) (*url.URL, error) {

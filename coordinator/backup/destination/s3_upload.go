@@ -7,6 +7,9 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"hash/maphash"
+	"io"
+	"io/fs"
 	"strings"
 	"time"
 
@@ -45,34 +48,44 @@ type multipartUpload struct {
 	partSize int
 
 	filling, sending []byte
-	started          int                  // parts
-	sender           errgroup.Group       // keeps the first error
-	sent             []minio.CompletePart // belongs to the sender while it runs
+	started          int            // parts
+	sender           errgroup.Group // keeps the first error
 	committed        bool
+
+	// These belong to the sender while it runs.
+	sent   []minio.CompletePart
+	digest maphash.Hash // of the bytes of those parts
 }
 
 func (b *bucket) create(ctx context.Context, name string, estimate int64) (Upload, error) {
-	id, err := b.client.NewMultipartUpload(ctx, b.name, b.prefix+name, minio.PutObjectOptions{})
+	var id string
+	err := b.retry(ctx, func() (err error) {
+		id, err = b.client.NewMultipartUpload(ctx, b.name, b.prefix+name, minio.PutObjectOptions{})
+		return err
+	})
 	if err == nil && id == "" {
 		err = errors.New("the answer is not that of an S3 server: check --s3-endpoint or AWS_ENDPOINT_URL")
 	}
 	if err != nil {
 		return nil, b.explain(name, err)
 	}
-	b.abortAbandoned(ctx)
+	b.abortAbandoned(ctx, name)
 	ctx, cancel := context.WithCancel(ctx)
 	return &multipartUpload{ctx: ctx, cancel: cancel, bucket: b, name: name, id: id, partSize: partSizeFor(estimate)}, nil
 }
 
 // abortAbandoned frees the parts of backups whose writers were killed: they are invisible, but
-// billed. A failure here is no reason to make no backup.
-func (b *bucket) abortAbandoned(ctx context.Context) {
+// billed. Those are the uploads with a name of [NewName], or with the given one, since any other may
+// be another program's. A failure here is no reason to make no backup.
+func (b *bucket) abortAbandoned(ctx context.Context, name string) {
 	ctx, cancel := context.WithTimeout(ctx, abortTimeout)
 	defer cancel()
 	page, _ := b.client.ListMultipartUploads(ctx, b.name, b.prefix, "", "", "/", 0)
 	for _, upload := range page.Uploads {
-		backup, ours := parseName(strings.TrimPrefix(upload.Key, b.prefix))
-		if ours && time.Since(backup.Time) > uploadAbandonedAfter {
+		found := completeName(strings.TrimPrefix(upload.Key, b.prefix))
+		_, generated := parseName(found)
+		isOld := !upload.Initiated.IsZero() && time.Since(upload.Initiated) > uploadAbandonedAfter
+		if isOld && (generated || found == completeName(name)) {
 			_ = b.client.AbortMultipartUpload(ctx, b.name, upload.Key, upload.UploadID)
 		}
 	}
@@ -122,12 +135,17 @@ func (u *multipartUpload) startPart() error {
 func (u *multipartUpload) sendPart(number int, data []byte) error {
 	sum := md5.Sum(data)
 	options := minio.PutObjectPartOptions{Md5Base64: base64.StdEncoding.EncodeToString(sum[:]), DisableContentSha256: true}
-	part, err := u.bucket.client.PutObjectPart(u.ctx, u.bucket.name, u.key(), u.id, number,
-		bytes.NewReader(data), int64(len(data)), options)
+	var part minio.ObjectPart
+	err := u.bucket.retry(u.ctx, func() (err error) {
+		part, err = u.bucket.client.PutObjectPart(u.ctx, u.bucket.name, u.key(), u.id, number,
+			bytes.NewReader(data), int64(len(data)), options)
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("part %d of %w", number, u.bucket.explain(u.name, err))
 	}
 	u.sent = append(u.sent, minio.CompletePart{PartNumber: number, ETag: part.ETag})
+	u.digest.Write(data)
 	return nil
 }
 
@@ -138,9 +156,50 @@ func (u *multipartUpload) Commit() error {
 	if err := u.sender.Wait(); err != nil {
 		return err
 	}
-	_, err := u.bucket.client.CompleteMultipartUpload(u.ctx, u.bucket.name, u.key(), u.id, u.sent, minio.PutObjectOptions{})
+	err := u.complete()
 	u.committed = err == nil
-	return u.bucket.explain(u.name, err)
+	return err
+}
+
+// complete makes the parts an object. If the reply to that is lost, some servers answer the next
+// attempt with NoSuchUpload, so the object has to tell what has happened.
+func (u *multipartUpload) complete() error {
+	if err := u.ctx.Err(); err != nil {
+		return err
+	}
+	inDoubt := false // some attempt may have succeeded
+	err := u.bucket.retry(u.ctx, func() error {
+		_, err := u.bucket.client.CompleteMultipartUpload(u.ctx, u.bucket.name, u.key(), u.id, u.sent, minio.PutObjectOptions{})
+		reply, refused := errors.AsType[minio.ErrorResponse](err)
+		inDoubt = inDoubt || !refused || isTransient(err) || reply.Code == minio.NoSuchUpload
+		return err
+	})
+	if err = u.bucket.explain(u.name, err); err == nil || !inDoubt {
+		return err
+	}
+	switch stored, unreadable := u.isStored(); {
+	case stored:
+		return nil
+	case unreadable != nil:
+		return fmt.Errorf("%w: %v; reading it back: %v", ErrInDoubt, err, unreadable)
+	}
+	return err
+}
+
+// isStored reports whether the object has the bytes that were sent. It reads them all, because an
+// older object may have the same name and size, and servers differ in how they make an ETag.
+func (u *multipartUpload) isStored() (bool, error) {
+	object, _, err := u.bucket.open(u.ctx, u.name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	defer object.Close()
+	var digest maphash.Hash
+	digest.SetSeed(u.digest.Seed())
+	_, err = io.Copy(&digest, object)
+	return err == nil && digest.Sum64() == u.digest.Sum64(), err
 }
 
 func (u *multipartUpload) Abort() {

@@ -2,6 +2,7 @@ package s3test
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/md5"
 	"encoding/base64"
 	"fmt"
@@ -28,11 +29,14 @@ type Server struct {
 
 	mu        sync.Mutex
 	Objects   map[string][]byte
-	Uploads   map[string][]byte // by key, which is also the upload's id
-	PartSizes []int             // of all parts that it has taken
-	FailPart  int               // the number of a part that it refuses
+	Uploads   map[string][]byte    // by key, which is also the upload's id
+	Begun     map[string]time.Time // when those uploads began; without an entry, now
+	PartSizes []int                // of all parts that it has taken
+	FailPart  int                  // the number of a part that it refuses
 
 	DenyList, DenyDelete bool
+	// Intercept, unless it is nil, gets each request, and serve to have it answered as usual.
+	Intercept func(w http.ResponseWriter, r *http.Request, serve func(http.ResponseWriter))
 	// OnGet returns after how many bytes a download breaks off, or the code that refuses it.
 	OnGet func(*http.Request) (length int, refusal string)
 }
@@ -53,27 +57,38 @@ func (s *Server) Keys() (objects, uploads []string) {
 	return slices.Sorted(maps.Keys(s.Objects)), slices.Sorted(maps.Keys(s.Uploads))
 }
 
-func refuse(w http.ResponseWriter, status int, code string) {
+// Refuse answers with an error of S3.
+func Refuse(w http.ResponseWriter, status int, code string) {
 	w.WriteHeader(status)
 	fmt.Fprintf(w, "<Error><Code>%s</Code><Message>refused</Message></Error>", code)
 }
 
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
-	bucket, key, _ := strings.Cut(r.URL.Path[1:], "/")
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.Intercept == nil {
+		s.serve(w, r, body)
+	} else {
+		s.Intercept(w, r, func(w http.ResponseWriter) { s.serve(w, r, body) })
+	}
+}
+
+func (s *Server) serve(w http.ResponseWriter, r *http.Request, body []byte) {
+	bucket, key, _ := strings.Cut(r.URL.Path[1:], "/")
 	switch query := r.URL.Query(); {
 	case !strings.Contains(r.Header.Get("Authorization"), "Credential="+KeyID+"/"):
-		refuse(w, http.StatusForbidden, "InvalidAccessKeyId")
+		Refuse(w, http.StatusForbidden, "InvalidAccessKeyId")
 	case bucket != "bucket":
-		refuse(w, http.StatusNotFound, "NoSuchBucket")
+		Refuse(w, http.StatusNotFound, "NoSuchBucket")
+	case query.Has("location"):
+		fmt.Fprint(w, "<LocationConstraint>test</LocationConstraint>")
 	case key == "" && query.Has("uploads"):
-		listKeys(w, "ListMultipartUploadsResult", "Upload", s.Uploads, query.Get("prefix"))
+		s.listUploads(w, query.Get("prefix"))
 	case key == "" && s.DenyList, r.Method == http.MethodDelete && !query.Has("uploadId") && s.DenyDelete:
-		refuse(w, http.StatusForbidden, "AccessDenied")
+		Refuse(w, http.StatusForbidden, "AccessDenied")
 	case key == "":
-		listKeys(w, "ListBucketResult", "Contents", s.Objects, query.Get("prefix"))
+		s.listObjects(w, query.Get("prefix"))
 	case query.Has("uploads"):
 		s.Uploads[key] = nil
 		fmt.Fprintf(w, "<InitiateMultipartUploadResult><UploadId>%s</UploadId></InitiateMultipartUploadResult>", key)
@@ -83,7 +98,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		delete(s.Objects, key)
 		w.WriteHeader(http.StatusNoContent)
 	case s.Objects[key] == nil:
-		refuse(w, http.StatusNotFound, "NoSuchKey")
+		Refuse(w, http.StatusNotFound, "NoSuchKey")
 	default:
 		s.serveDownload(w, r, key)
 	}
@@ -95,7 +110,7 @@ func (s *Server) serveDownload(w http.ResponseWriter, r *http.Request, key strin
 		length, refusal = s.OnGet(r)
 	}
 	if refusal != "" {
-		refuse(w, http.StatusForbidden, refusal)
+		Refuse(w, http.StatusForbidden, refusal)
 		return
 	}
 	whole := httptest.NewRecorder()
@@ -111,7 +126,9 @@ func (s *Server) serveDownload(w http.ResponseWriter, r *http.Request, key strin
 
 func (s *Server) serveUpload(w http.ResponseWriter, r *http.Request, key string, body []byte) {
 	sum := md5.Sum(body)
-	switch {
+	switch _, known := s.Uploads[key]; {
+	case !known:
+		Refuse(w, http.StatusNotFound, "NoSuchUpload")
 	case r.Method == http.MethodDelete:
 		delete(s.Uploads, key)
 		w.WriteHeader(http.StatusNoContent)
@@ -120,21 +137,31 @@ func (s *Server) serveUpload(w http.ResponseWriter, r *http.Request, key string,
 		delete(s.Uploads, key)
 		fmt.Fprint(w, "<CompleteMultipartUploadResult><Bucket>bucket</Bucket></CompleteMultipartUploadResult>")
 	case r.Header.Get("Content-Md5") != base64.StdEncoding.EncodeToString(sum[:]):
-		refuse(w, http.StatusBadRequest, "BadDigest")
+		Refuse(w, http.StatusBadRequest, "BadDigest")
 	case r.URL.Query().Get("partNumber") == strconv.Itoa(s.FailPart):
-		refuse(w, http.StatusBadRequest, "QuotaExceeded")
+		Refuse(w, http.StatusBadRequest, "QuotaExceeded")
 	default:
 		s.Uploads[key] = append(s.Uploads[key], body...)
 		s.PartSizes = append(s.PartSizes, len(body))
 	}
 }
 
-func listKeys(w io.Writer, list, item string, all map[string][]byte, prefix string) {
-	fmt.Fprintf(w, "<%s>", list)
-	for key, data := range all {
+func (s *Server) listObjects(w io.Writer, prefix string) {
+	fmt.Fprint(w, "<ListBucketResult>")
+	for key, data := range s.Objects {
 		if strings.HasPrefix(key, prefix) {
-			fmt.Fprintf(w, "<%s><Key>%s</Key><UploadId>%[2]s</UploadId><Size>%d</Size></%[1]s>", item, key, len(data))
+			fmt.Fprintf(w, "<Contents><Key>%s</Key><Size>%d</Size></Contents>", key, len(data))
 		}
 	}
-	fmt.Fprintf(w, "</%s>", list)
+	fmt.Fprint(w, "</ListBucketResult>")
+}
+
+func (s *Server) listUploads(w io.Writer, prefix string) {
+	fmt.Fprint(w, "<ListMultipartUploadsResult>")
+	for key := range s.Uploads {
+		if begun := cmp.Or(s.Begun[key], time.Now()); strings.HasPrefix(key, prefix) {
+			fmt.Fprintf(w, "<Upload><Key>%s</Key><UploadId>%[1]s</UploadId><Initiated>%s</Initiated></Upload>", key, begun.Format(time.RFC3339))
+		}
+	}
+	fmt.Fprint(w, "</ListMultipartUploadsResult>")
 }
