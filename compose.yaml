@@ -1,18 +1,16 @@
 # Three nodes on one machine, for development:
 #
-#   docker compose up --wait                          builds the image, unless it is loaded
-#   redis-cli -p 7001 -a dynaring SET greeting hello  likewise on 7002 and 7003
-#   http://localhost:9001                             the console; the password is dynaring
+#   (umask 077; set -C; printf 'DYNARING_%s=%s\n' REQUIREPASS $(openssl rand -hex 16) CLUSTER_SECRET $(openssl rand -hex 32) > .env)
+#   docker compose up --wait                        builds the image, unless it is loaded
+#   redis-cli -p 7001 --askpass SET greeting hello  likewise on 7002 and 7003; the password is in .env
+#   http://localhost:9001                           the console
 #   docker compose exec n1 dynaring cluster status
-#   docker compose down                               keeps the data; --volumes deletes it
-#
-# The password and the secret below are public. Before you store anything that matters, or publish
-# a port beyond 127.0.0.1, set DYNARING_REQUIREPASS and DYNARING_CLUSTER_SECRET in a file .env here.
+#   docker compose down                             keeps the data; --volumes deletes it
 
 name: dynaring
 
 x-node: &node
-  image: dynaring:0.14.0
+  image: dynaring:0.15.0
   pull_policy: never # it is in no registry
   restart: unless-stopped
   stop_grace_period: 60s
@@ -22,10 +20,10 @@ x-node: &node
     # Names, because containers get new addresses.
     DYNARING_JOIN: n1:7379,n2:7379,n3:7379
     DYNARING_FIRST_NODES: n1,n2,n3
-    DYNARING_CLUSTER_SECRET: ${DYNARING_CLUSTER_SECRET:-dynaring-compose}
+    DYNARING_CLUSTER_SECRET: ${DYNARING_CLUSTER_SECRET:?write the file .env with the first command in compose.yaml}
     # A client of a published port comes from another machine, and so needs a password.
-    DYNARING_REQUIREPASS: ${DYNARING_REQUIREPASS:-dynaring}
-    DYNARING_PASS: ${DYNARING_REQUIREPASS:-dynaring} # for `docker compose exec`
+    DYNARING_REQUIREPASS: &password ${DYNARING_REQUIREPASS:?write the file .env with the first command in compose.yaml}
+    DYNARING_PASS: *password # for `docker compose exec`
     DYNARING_ADDR_MODE: standalone # or clients that detect a cluster follow names that only containers resolve
     DYNARING_CACHE: 128MiB # each node then needs up to 368 MiB, or 688 MiB during a large request
     DYNARING_REQUEST_MEMORY: 384MiB # enough for a value of 16 MiB; the nodes share one machine

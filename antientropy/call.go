@@ -19,6 +19,7 @@ import (
 type Peers interface {
 	peer.Caller
 	Up(name string) bool
+	WatchConnection(name string) (check func() error)
 }
 
 // callTimeout bounds one request to another node.

@@ -23,7 +23,7 @@ type delivery struct {
 	store *replica.Replica
 	peers Peers
 	// syncReceivers makes every receiver sync its log before the cells are dropped here. It is
-	// set in durability modes in which replicas acknowledge from memory.
+	// set in durability modes in which replicas acknowledge before they sync.
 	syncReceivers bool
 	wan           bool // the receivers are in other sites
 }
@@ -75,6 +75,7 @@ var errRingChanged = errors.New("the ring has changed meanwhile, or an owner doe
 // first asks which ones it lacks. If it returns cells, a full disk has refused them, and has synced all others.
 func (d *delivery) sendTo(ctx context.Context, node string, p *shipment) (refused []wire.KeyedCell, err error) {
 	cells, to := p.cells, receiver{by: d, name: node}
+	checkConnection := d.peers.WatchConnection(node)
 	if node != d.self {
 		if p.owner == "" {
 			if cells, err = d.missingAt(ctx, node, p.cells); err != nil {
@@ -93,6 +94,9 @@ func (d *delivery) sendTo(ctx context.Context, node string, p *shipment) (refuse
 	if mayHaveHad := len(cells) < len(p.cells) || to.diskFull() != nil; node != d.self && (d.syncReceivers || mayHaveHad) {
 		if _, err := callNode(ctx, d.peers, node, peer.KindProbe, wire.ProbeSynced); err != nil {
 			return nil, err
+		}
+		if err := checkConnection(); err != nil {
+			return nil, fmt.Errorf("%s %w", node, err)
 		}
 	}
 	return refused, full

@@ -27,7 +27,7 @@ type HandoffOptions struct {
 	Self string
 	Pace pace.Limiter // nil: unlimited
 	// SyncReceivers makes an owner sync its log before the hints are dropped. It is for
-	// durability modes in which replicas acknowledge from memory.
+	// durability modes in which replicas acknowledge before they sync.
 	SyncReceivers bool
 	Logger        *slog.Logger   // nil: discard
 	Stalls        *stall.Tracker // nil: none

@@ -69,7 +69,7 @@ func (m *testNode) has(k wire.Key, want *version.Cell) bool {
 
 // tap wraps Peers so that a test can see and fail calls.
 type tap struct {
-	Peers
+	*peer.Peers
 	mu   sync.Mutex
 	call func(to string, kind uint8, body []byte) error // runs before each call; an error fails the call
 	seen []uint8
@@ -156,7 +156,7 @@ func TestHintsAreDeliveredWhenTheirOwnerReturns(t *testing.T) {
 			t.Errorf("the status says %+v", s)
 		}
 		if probes := net.count(peer.KindProbe); probes < 2 {
-			t.Errorf("%d probes: the owner acknowledges from memory", probes)
+			t.Errorf("%d probes: the owner acknowledges before it syncs", probes)
 		}
 	})
 }
@@ -189,6 +189,32 @@ func TestHintChangedInFlightIsResent(t *testing.T) {
 		}
 		if net.count(peer.KindApply) != 2 {
 			t.Errorf("it was sent %d times", net.count(peer.KindApply))
+		}
+	})
+}
+
+// An owner that restarts before it is asked to sync may have lost the hint, and its new process syncs in vain.
+func TestHintIsResentToAnOwnerThatRestartsBeforeItsSync(t *testing.T) {
+	startHandoff(t, func(t *testing.T, o *testCluster, holder *testNode, keys []wire.Key, net *tap, _ *Handoff) {
+		holder.storeHints("n1", wire.KeyedCell{Key: keys[0], Cell: newMinter(101).write(o.t, nil, version.Write{Value: []byte("v")})})
+		applied, restarted := make(chan struct{}), make(chan struct{})
+		pause := sync.OnceFunc(func() { close(applied); <-restarted })
+		net.set(func(_ string, kind uint8, _ []byte) error {
+			if kind == peer.KindProbe && net.count(peer.KindApply) > 0 {
+				pause()
+			}
+			return nil
+		})
+		n1 := o.node("n1")
+		n1.start()
+		<-applied
+		n1.halt()
+		n1.start()
+		time.Sleep(3 * time.Second) // until it is connected again
+		close(restarted)
+		time.Sleep(time.Minute)
+		if sent := net.count(peer.KindApply); sent != 2 || holder.numHints() > 0 {
+			t.Errorf("the hint was sent %d times, and %d are left", sent, holder.numHints())
 		}
 	})
 }

@@ -59,18 +59,31 @@ func replayCommands(kc wire.KeyedCell, since, now int64) []datatype.Command {
 		return []datatype.Command{{"DEL", string(kc.Key.Key)}}
 	}
 	if v, ok := kc.Cell.View(now); ok {
-		key, value := string(kc.Key.Key), datatype.Dump(v, now)
+		key, value := string(kc.Key.Key), datatype.DumpWithSiblings(v, now)
 		commands := append(datatype.Of(v.Kind).Rebuild(key, &value), datatype.ExpireFields(key, &value)...)
+		commands = append(commands, datatype.PutSiblings(key, &value)...)
 		if v.Expiry() > 0 {
 			commands = append(commands, datatype.Command{"PEXPIREAT", key, strconv.FormatInt(v.Expiry(), 10)})
 		}
 		return commands
 	}
-	args := datatype.Command{"SET", string(kc.Key.Key), string(s.Value)}
-	if expiry := kc.Cell.ExpiryOf(s, now); expiry > 0 {
+	siblings := kc.Cell.Carry(s, now)
+	if !siblings.HasKept() {
+		return []datatype.Command{putCommand("SET", kc.Key.Key, s.Value, kc.Cell.ExpiryOf(s, now))}
+	}
+	var commands []datatype.Command
+	for _, s := range siblings { // a SET would replace the siblings that the cluster has got meanwhile
+		commands = append(commands, putCommand("DPUT", kc.Key.Key, s.Value, s.Expiry))
+	}
+	return commands
+}
+
+func putCommand(name string, key, value []byte, expiry int64) datatype.Command {
+	args := datatype.Command{name, string(key), string(value)}
+	if expiry > 0 {
 		args = append(args, "PXAT", strconv.FormatInt(expiry, 10))
 	}
-	return []datatype.Command{args}
+	return args
 }
 
 // replayRenewals is replayCommands for a cell of which at most expiries have changed after since.

@@ -39,3 +39,24 @@ func TestLateRenewalsWriteNoValue(t *testing.T) {
 		}
 	}
 }
+
+// Invariant: no dropped sibling. A SET would keep one of the late siblings, and replace those of the cluster.
+func TestLateSiblingsAreReplayedByDPut(t *testing.T) {
+	t.Parallel()
+	var cart, user *version.Cell
+	for i, value := range []string{"milk", "eggs"} {
+		mint := version.Mint{Actor: vclock.Actor{ID: 1}, Time: hlc.TimestampAt(int64(1000 + i)), Now: 1000, Rule: version.Kept}
+		cart, _, _, _ = cart.Put(mint, version.Write{Value: []byte(value), Expiry: int64(9000 * i), Context: &version.Context{}})
+		user, _, _, _ = user.Edit(mint, version.Edit{Kind: version.Hash, Changes: []version.FieldChange{
+			{Name: []byte("f"), Value: []byte(value), Context: &version.Context{}},
+		}})
+	}
+	for cell, want := range map[*version.Cell]string{
+		cart: "[[DPUT k milk] [DPUT k eggs PXAT 9000]]",
+		user: "[[HSET k f eggs] [HSET k f milk] [DPUT k eggs FIELD f]]",
+	} {
+		if got := fmt.Sprintf("%s", replayCommands(wire.KeyedCell{Key: wire.Key{Key: []byte("k")}, Cell: cell}, 0, 2000)); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

@@ -210,6 +210,7 @@ func (a allOthersDead) View() *gossip.View {
 
 // returningPeers wraps Peers: one peer is down until another peer is called.
 type returningPeers struct {
+	Peers
 	name string
 	back atomic.Bool
 }

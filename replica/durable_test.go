@@ -87,7 +87,8 @@ func load(g *rig, keys int, stop *atomic.Bool, own, merged *ledger) *sync.WaitGr
 }
 
 // TestCrashKeepsAcknowledged crashes under load at several moments: everything that was
-// acknowledged before, as the mode promises, is there afterwards.
+// acknowledged before, as the mode promises, is there afterwards. If only the process is killed, every
+// mode keeps everything.
 func TestCrashKeepsAcknowledged(t *testing.T) {
 	eachMode(t, func(t *testing.T, mode storage.Durability) {
 		const keys = 20
@@ -96,8 +97,9 @@ func TestCrashKeepsAcknowledged(t *testing.T) {
 		own, merged := &ledger{cells: map[int]*version.Cell{}}, &ledger{cells: map[int]*version.Cell{}}
 		var stop atomic.Bool
 		writers := load(g, keys, &stop, own, merged)
-		for crash := range 5 {
+		for crash := range 6 {
 			time.Sleep(10 * time.Millisecond)
+			killed := crash == 5 // all unsynced data stay
 			ownAcked, mergedAcked := own.snapshot(), merged.snapshot()
 			clone := fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: crash * 20, RNG: rand.New(rand.NewPCG(1, uint64(crash)))})
 			after := startRig(t, storage.Options{FS: clone, Durability: mode}, Options{})
@@ -105,12 +107,12 @@ func TestCrashKeepsAcknowledged(t *testing.T) {
 				t.Error("the same actor mints after a crash")
 			}
 			for k, want := range ownAcked {
-				if mode != storage.Interval && !covers(after.get(keyOf(k)), want) {
+				if (killed || mode != storage.Interval) && !covers(after.get(keyOf(k)), want) {
 					t.Errorf("crash %d: an acknowledged update of key %d is lost", crash, k)
 				}
 			}
 			for k, want := range mergedAcked {
-				if mode == storage.Always && !covers(after.get(keyOf(k)), want) {
+				if (killed || mode == storage.Always) && !covers(after.get(keyOf(k)), want) {
 					t.Errorf("crash %d: an acknowledged cell of key %d is lost", crash, k)
 				}
 			}

@@ -79,7 +79,7 @@ func (g *group) reportChanges(works []work) (announced <-chan struct{}) {
 		}
 	}
 	for i := range g.pending {
-		if change, ok := g.pending[i].feedChange(own[&g.pending[i]]); ok {
+		if change, ok := g.pending[i].feedChange(own[&g.pending[i]], g.now); ok {
 			n.Changes = append(n.Changes, change)
 		}
 	}
@@ -95,11 +95,11 @@ func (g *group) reportChanges(works []work) (announced <-chan struct{}) {
 
 // feedChange returns the change feed's entry for a pending row; ok is false if there is none.
 // own says that this replica has minted a write to the row.
-func (p *pending) feedChange(own bool) (c wire.Change, ok bool) {
+func (p *pending) feedChange(own bool, now int64) (c wire.Change, ok bool) {
 	if _, forSite := p.owner.Site(); !p.isKey() || p.cell == nil || forSite {
 		return c, false
 	}
-	c = wire.Change{By: p.clientID, End: p.cell.KeyEnd(), From: p.stored.Digest(), To: p.cell.Digest()}
+	c = wire.Change{By: p.clientID, End: p.cell.KeyEnd(), Succession: p.cell.Succession(now), From: p.stored.Digest(), To: p.cell.Digest()}
 	switch {
 	case p.owner != nil:
 		c.Source = wire.Hint

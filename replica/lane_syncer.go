@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,7 @@ type pendingCommit struct {
 	bytes     int64
 	commit    storage.Commit
 	synced    bool            // the syncer has to wait for commit
+	failed    error           // of the store, before any sync
 	announced <-chan struct{} // closed when the change feed's subscribers have acknowledged; may be nil
 	began     time.Time
 }
@@ -90,11 +92,18 @@ func (l *lane) awaitsSync(w *work) bool {
 	return false
 }
 
+// awaitsFlush reports whether w's caller is answered once the kernel has the log, so that a
+// killed process loses no acknowledged write.
+func (l *lane) awaitsFlush(w *work) bool {
+	return (w.update != nil || w.task != nil) && !l.awaitsSync(w)
+}
+
 // runSyncer waits for the lane's commits in order, and answers their callers. Once a commit has
 // failed, no later one is reported as durable.
 func (l *lane) runSyncer() {
 	var failed error
 	for f := range l.commits.pending {
+		failed = cmp.Or(failed, f.failed)
 		if f.synced {
 			l.syncingSince.Store(f.began.UnixNano())
 			if err := f.commit.Wait(); err != nil && failed == nil {

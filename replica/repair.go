@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/dynaring/dynaring/replica/cache"
@@ -284,7 +285,7 @@ func (r *Replica) scrubExpiring(ctx context.Context, slot uint16) error {
 // rebuildOrders rewrites collections whose order rows are wrong.
 func (r *Replica) rebuildOrders(slot uint16, rows [][]byte) error {
 	for _, row := range rows {
-		r.log.Error("rebuilding a collection whose order rows do not match its fields", "row", string(row))
+		r.log.Error("rebuilding a collection whose order rows do not match its fields", "row", strconv.Quote(string(row)))
 		err := r.inLane(slot, func(l *lane) error { return l.group.rebuild(r.cache.Key(row), slot, nil) })
 		if err != nil {
 			return err

@@ -281,3 +281,22 @@ func TestFastReader(t *testing.T) {
 		server.Close()
 	})
 }
+
+// CLIENT NO-EVICT keeps a subscriber that maxmemory-clients would cut off.
+func TestNoEvict(t *testing.T) {
+	t.Parallel()
+	for mode, want := range map[string]int64{"on": 0, "off": 1} {
+		synctest.Test(t, func(t *testing.T) {
+			l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.TotalOutputLimit = minShare })})
+			defer stop()
+			newTalker(t, l.dial("127.0.0.1")).say("CLIENT NO-EVICT "+mode, "SUBSCRIBE x")
+			synctest.Wait()
+			for range 8 {
+				n.do(n.client(), words("PUBLISH x "+strings.Repeat("v", minShare/2)))
+			}
+			if got := n.server.Counters.CutOff.Load(); got != want {
+				t.Errorf("NO-EVICT %s: %d clients are cut off", mode, got)
+			}
+		})
+	}
+}

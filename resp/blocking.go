@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"time"
@@ -83,7 +84,7 @@ var errStopping = errors.New("the server stops")
 // beginWait carries out a blocking command, and blocks the client if there is nothing for it
 // yet.
 func (b *batch) beginWait(r *dispatch.Command, args [][]byte) {
-	if b.flush(); b.closeIfKilled() {
+	if !b.flushBefore(r, args) {
 		return
 	}
 	w := &blockedClient{command: r, args: args}
@@ -138,12 +139,25 @@ func (b *batch) missesReply() bool {
 	return b.ss.Closed || b.out.IsRejected()
 }
 
+// retryAfterPause is retryBlocked, once no CLIENT PAUSE holds the command back.
+func (b *batch) retryAfterPause(w *blockedClient) {
+	defer b.unmarkWriting()
+	if !b.passesPause(w.command.Writes) {
+		w.Suspend(b.Context)
+		if !b.awaitUnpause(w.command.Writes) {
+			b.ss.Closed = true
+			return
+		}
+	}
+	b.retryBlocked(w)
+}
+
 // retryBlocked makes another attempt for a client that was woken, if it may still run its command.
 // The attempt counts as a batch, so that CLIENT KILL waits for it.
 func (b *batch) retryBlocked(w *blockedClient) {
 	b.ss.Epoch.Add(1)
 	defer b.ss.Epoch.Add(1)
-	if err := b.Authorize(w.command, w.args); err != nil {
+	if err := cmp.Or(b.Authorize(w.command, w.args), b.checkWrite(w.command, w.args)); err != nil {
 		w.reply, w.done = err, true
 	} else if !b.closeIfKilled() {
 		b.tryBlocked(w, true)
@@ -152,6 +166,8 @@ func (b *batch) retryBlocked(w *blockedClient) {
 
 // endWait takes a client out of the wait queues, and answers it if its reply is known.
 func (b *batch) endWait(w *blockedClient) {
+	b.midWrite = true // what was popped may have to be given back
+	defer func() { b.midWrite = false }()
 	w.Leave(b.Context)
 	if b.ss.blocked == w {
 		b.ss.blocked = nil
@@ -221,11 +237,7 @@ func (c *conn) awaitUnblock(w *blockedClient) bool {
 			return true
 		case woken:
 			b := c.s.getBatch(c.ctx, c.session)
-			if b.hooked && b.s.Pause.Holds(w.command.Writes) {
-				w.Suspend(b.Context)
-				b.s.Pause.Wait(b.Context, b.ss.Gone, w.command.Writes)
-			}
-			b.retryBlocked(w)
+			b.retryAfterPause(w)
 			c.s.putBatch(b)
 			if c.session.Closed {
 				return false

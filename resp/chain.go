@@ -105,12 +105,15 @@ func (st *step) isHeldScript() bool { return st.kind == stepHeld && st.row.IsScr
 // resume takes up a step where add has left it, or several scripts. It moves their share of growth to the batch.
 func (b *batch) resume(steps []step, growth *int) {
 	st := &steps[0]
+	if st.kind == stepHeld {
+		b.flush() // so that the earlier calls do not end this command's growth
+	}
+	if !b.ss.Writing.Load() && !b.remarkStep(st) {
+		return
+	}
 	if st.kind != stepHeld && !st.hasCalls() {
 		b.steps = append(b.steps, *st)
 		return
-	}
-	if st.kind == stepHeld {
-		b.flush() // so that the earlier calls do not end this command's growth
 	}
 	for i := 0; i < len(steps) && *growth > 0; i++ {
 		own := min(*growth, growthOf(steps[i].commands()))
@@ -128,6 +131,14 @@ func (b *batch) resume(steps []step, growth *int) {
 	default:
 		b.runAtomicWrite(st.row, st.args)
 	}
+}
+
+// remarkStep is remarkWriting for the commands that a step has yet to begin.
+func (b *batch) remarkStep(st *step) bool {
+	if st.kind != stepHeld && st.kind != stepAfterCalls && !st.hasCalls() {
+		return true
+	}
+	return !slices.ContainsFunc(st.commands(), func(c dispatch.Invocation) bool { return !b.remarkWriting(c.Command, c.Args) })
 }
 
 // useDB selects the database in which a step was added.

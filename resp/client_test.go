@@ -80,7 +80,7 @@ func TestPause(t *testing.T) {
 		if err := stop(); err != nil || time.Since(began) > activeWindow {
 			t.Errorf("a shutdown during a pause took %v, %v", time.Since(began), err)
 		}
-		if got := <-ended; got != "+OK\r\n" {
+		if got := <-ended; !strings.HasPrefix(got, "-ERR this node is shutting down during a CLIENT PAUSE") {
 			t.Errorf("the one that waited got %q", got)
 		}
 	})

@@ -170,6 +170,7 @@ func (c *conn) takeBatch() bool {
 	if c.pending != nil {
 		c.limitPending()
 	}
+	c.framer.MaxCommand = c.s.Settings().MaxCommand
 	c.batch, c.protocolErr = c.framer.Next(limit, !c.session.Authenticated)
 	return len(c.batch) > 0 || c.protocolErr != nil
 }

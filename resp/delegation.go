@@ -15,7 +15,9 @@ import (
 // This file is both ends of package delegate, except for what resp/script does for hot slots. What cannot be delegated runs at its client's node as usual.
 
 // mayDelegate reports whether this node is ejected, and need not see each call of the client's transactions.
-func (b *batch) mayDelegate() bool { return b.s.opts.Delegate.IsActive() && !b.hooked }
+func (b *batch) mayDelegate() bool {
+	return b.s.opts.Delegate.IsActive() && !b.hooked && b.CheckWrite() == nil
+}
 
 // needsOwnNode reports whether a command of a MULTI is about its client's connection or node.
 func needsOwnNode(c dispatch.Invocation) bool {
@@ -30,7 +32,7 @@ func (b *batch) delegate(req delegate.Request, commands ...dispatch.Invocation) 
 		return nil
 	}
 	req.User, req.UserDigest, req.Addr = ss.User.Name(), ss.User.Digest(), ss.Addr
-	req.DB, req.Proto, req.Quorum, req.NoTouch = ss.DB, uint8(b.Proto), ss.Quorum, ss.NoTouch
+	req.DB, req.Proto, req.Quorum, req.NoTouch = ss.DB, uint8(b.Proto), b.Quorum(), ss.NoTouch
 	for _, c := range commands {
 		req.Commands = append(req.Commands, b.s.scripts.WithSource(c))
 	}

@@ -9,6 +9,7 @@
 //	batch.go        chooses each command's path (single keys, a transaction, or a handler), and
 //	                answers the commands in order
 //	redirect.go     MOVED and CROSSSLOT on the cluster view
+//	writes.go       READONLY at a replica port, and NOREPLICAS
 //	hooks.go        extra steps for subscribers, monitors, client-side caching and CLIENT PAUSE
 //	maxdata.go      admission control for max-data; key_usage.go records the uses of keys
 //	transaction.go  runs the commands of a MULTI or a script in a transaction; scripts.go runs

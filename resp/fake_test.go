@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -57,7 +58,8 @@ type fakeNode struct {
 	// fault, if set, returns the error of an operation on a key. If that is nil, the
 	// operation is carried out.
 	fault   func(op string, key []byte) error
-	down    bool // Slots leaves the node out: it is stopping, or the others cannot reach it
+	down    bool        // Slots leaves the node out: it is stopping, or the others cannot reach it
+	silent  atomic.Bool // the others do not reach the node
 	table   *topology.SlotTable
 	tableOf string
 	// scanFault, if set, returns the error of ScanPage at a position. If that is nil, it
@@ -459,7 +461,13 @@ func (n *fakeNode) Sweep(_ context.Context, _ route.Quorum, dbs wire.DBs, in []r
 func (n *fakeNode) SiteRing() *ring.Ring   { return nil }
 func (n *fakeNode) InOtherSites() []string { return nil }
 
-func (n *fakeNode) Reaches(string) bool     { return true }
+func (n *fakeNode) member(name string) *fakeNode {
+	return n.nodes[slices.IndexFunc(n.nodes, func(other *fakeNode) bool { return other.name == name })]
+}
+
+func (n *fakeNode) HasEnded(string) bool       { return false }
+func (n *fakeNode) Reaches(member string) bool { return !n.member(member).silent.Load() }
+
 func (n *fakeNode) Connection(string) int64 { return 1 }
 func (n *fakeNode) IsPrompt(string) bool    { return true }
 func (n *fakeNode) MayBeBypassed() bool     { return false }
@@ -469,7 +477,10 @@ func sender(name string) broadcast.Sender {
 }
 
 func (n *fakeNode) Call(member string, message []byte, done func([]byte)) {
-	answer, _ := n.Send(member, message)()
+	var answer []byte
+	if n.Reaches(member) {
+		answer, _ = n.Send(member, message)()
+	}
 	done(answer)
 }
 
@@ -484,8 +495,7 @@ func (n *fakeNode) Others() (names []string) {
 
 // Send calls the member's ReceiveBroadcast at once.
 func (n *fakeNode) Send(member string, message []byte) func() ([]byte, bool) {
-	to := n.nodes[slices.IndexFunc(n.nodes, func(other *fakeNode) bool { return other.name == member })]
-	answer := to.server.ReceiveBroadcast(sender(n.name), bytes.Clone(message))
+	answer := n.member(member).server.ReceiveBroadcast(sender(n.name), bytes.Clone(message))
 	return func() ([]byte, bool) { return answer, false }
 }
 

@@ -204,7 +204,7 @@ func (l *listener) shutdown(limit time.Duration) {
 	l.mu.Lock()
 	l.mu.shutting = true
 	l.mu.Unlock()
-	l.s.Pause.End()
+	l.s.Pause.Stop()
 	// Do not close the listener yet: that would reset the connections in its backlog. When the
 	// deadline has passed, Accept fails, and accept closes the listener.
 	if d, ok := l.Listener.(interface{ SetDeadline(time.Time) error }); !ok || d.SetDeadline(time.Now().Add(acceptGrace)) != nil {

@@ -44,9 +44,15 @@ type Options struct {
 
 	// NotJoined returns the error for clients while the node is not a member; nil: ring.ErrLoading.
 	NotJoined func() error
+	// IsPreloading reports whether the node still loads its first data. It may block for a moment. Once false, it stays so.
+	// nil: there is none.
+	IsPreloading func() bool
 
 	// Users is the cluster's table of users; nil: a table of this server alone, in memory.
 	Users dispatch.UserTable
+	// PendingPassword returns the node's requirepass while Users have yet to get it, and else "". nil:
+	// they never get it, and it is that of Settings.
+	PendingPassword func() string
 	// ACLFile is what ACL LOAD and ACL SAVE use; nil: there is none.
 	ACLFile aclcmd.File
 
@@ -97,6 +103,9 @@ type Options struct {
 
 	// TempFile creates scratch space for a large reply or a long command; nil: these wait in memory.
 	TempFile func() (output.TempFile, error)
+
+	// ConfirmedTime is [command.Env.ConfirmedTime].
+	ConfirmedTime func() time.Time
 
 	Now    func() time.Time // the wall clock; nil: time.Now
 	Logger *slog.Logger     // nil: discard

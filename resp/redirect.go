@@ -13,7 +13,8 @@ import (
 )
 
 // redirect returns the error for a command on the cluster view that this node may not serve:
-// CROSSSLOT if its keys are in several slots, MOVED if their slot is not in the port's shard.
+// CROSSSLOT if its keys are in several slots, MOVED if their slot is not in the port's shard, or
+// the command writes at a read-only replica port.
 // A master port also serves the other slots that its node owns, unless the client's table is outdated.
 func redirect(b *batch, r *dispatch.Command, args [][]byte) error {
 	var slot uint16
@@ -39,12 +40,17 @@ func redirect(b *batch, r *dispatch.Command, args [][]byte) error {
 		return nil // the node is loading: the command itself will fail with that error
 	}
 	leader := t.Leader(slot)
-	if serves && slotsOutdated(b.Session, t) {
-		leader = &t.Nodes[t.Self]
-	} else if serves || t.InShard(b.ss.ReplicaPort, slot) {
+	self, needsMaster := &t.Nodes[t.Self], b.needsMasterPort(r, args)
+	switch {
+	case serves && slotsOutdated(b.Session, t):
+		leader = self
+	case serves, !needsMaster && t.InShard(b.ss.ReplicaPort, slot):
 		return nil
-	} else if t.Nodes[t.Self].Up && b.s.stops.has(leader) {
-		return nil // the leader would send the client back, and some clients follow only one redirection
+	case self.Up && b.s.stops.has(leader): // it would send the client back, and some clients follow only one redirection
+		if !needsMaster {
+			return nil
+		}
+		leader = self
 	}
 	return command.Fault(fmt.Sprintf("MOVED %d %s", slot, leader.Addr()))
 }

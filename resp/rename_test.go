@@ -83,3 +83,24 @@ func TestWrongRenames(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnCommandFollowsRenamedCounterpart(t *testing.T) {
+	t.Parallel()
+	n := newFake(t, 1, Options{Renames: []dispatch.Rename{
+		{From: "del"}, {From: "dump", To: "export"}, {From: "set"}, {From: "dput", To: "dput"},
+	}}).nodes[0]
+	expectReplies(t, n, n.client(),
+		"DPUT k v", "DGET k => $1 v",
+		"DDEL k CONTEXT c => -ERR unknown command", "DDUMP k => -ERR unknown command",
+	)
+}
+
+func TestOwnCommandFollowsForbiddenCounterpart(t *testing.T) {
+	t.Parallel()
+	n := newFake(t, 1, Options{}).nodes[0]
+	expectReplies(t, n, n.client(),
+		"ACL SETUSER app on nopass ~* +@all -del -set -dump", "AUTH app any",
+		"DGET k", "DPUT k v => -NOPERM", "DDEL k CONTEXT c => -NOPERM", "DDUMP k => -NOPERM",
+		"ACL SETUSER app +dput -@hash", "DPUT k v", "DGET k FIELD f => -NOPERM",
+	)
+}

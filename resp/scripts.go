@@ -38,8 +38,10 @@ func (b *batch) runJobs(jobs []*script.Job) {
 	if len(jobs) == 0 {
 		return
 	}
-	if b.flush(); b.closeIfKilled() {
-		return
+	for _, j := range jobs { // they may run together
+		if !b.flushBefore(j.Command, j.Args) {
+			return
+		}
 	}
 	if len(jobs) > 1 && b.mayDelegate() && b.delegateJobs(jobs) {
 		return

@@ -31,7 +31,7 @@ type SiteEvent struct {
 	Databases []uint8
 	Force     bool
 
-	Step        Step
+	Step        Step // Progress; Admitted in an AddSite whose transition has that step
 	Epoch       uint64
 	Incarnation uint32 // Sealed
 	ClockMax    int    // Sealed

@@ -286,6 +286,7 @@ func (c *cluster) transition(e *Event, r *Ring) *Transition {
 		t.From, t.To = []*Ring{t.To}, find(r.Sites(), func(s *Ring) bool { return s.State() == Active })
 		return t
 	}
+	t.needsAdmission = e.Of != nil && e.Of.Step == Admitted
 	if len(c.named(e.Site).members) >= t.MinMembers { // they have joined, even if some were removed since
 		t.MinMembers = min(t.MinMembers, len(t.To.members))
 	}

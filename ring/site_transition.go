@@ -12,6 +12,8 @@ type Transition struct {
 	To   *Ring
 	// MinMembers is how many members To needs before the transition begins.
 	MinMembers int
+	// needsAdmission: the transition ends with the step Admitted. Its event says so, in the field Step.
+	needsAdmission bool
 
 	progress
 }
@@ -21,11 +23,12 @@ type Step uint8
 
 // The steps of a transition, and those of a [Suspension]: Closed and Sealed.
 const (
-	Closed  Step = iota + 1 // the member knows of the change, and the writes that it began earlier have ended
-	Drained                 // it has given its hints, strays and commit records to the owners in its site
-	Fetched                 // it has all that the other sites hold of the slots whose first owner it is
-	Copied                  // it has all that the first owners hold of its other slots
-	Sealed                  // it has begun an incarnation whose writes have reached no site that is away
+	Closed   Step = iota + 1 // the member knows of the change, and the writes that it began earlier have ended
+	Drained                  // it has given its hints, strays and commit records to the owners in its site
+	Fetched                  // it has all that the other sites hold of the slots whose first owner it is
+	Copied                   // it has all that the first owners hold of its other slots
+	Sealed                   // it has begun an incarnation whose writes have reached no site that is away
+	Admitted                 // it lets the new site open, and no longer takes it for one without writes
 )
 
 // progress is what the members have announced of a transition or a suspension.
@@ -73,10 +76,34 @@ func (t *Transition) Next() (step Step, members []string) {
 			sites = []*Ring{t.To}
 		}
 		if members = t.behind(step, sites...); len(members) > 0 {
-			break
+			return step, members
 		}
 	}
-	return step, members
+	if t.needsAdmission {
+		members = t.behind(Admitted, t.From...)
+	}
+	return Admitted, members
+}
+
+// MayBeComplete reports whether To may have completed the transition, although the history h, of a member of
+// From, does not say so yet. It cannot before that member has announced the last step that From takes. A step
+// of an earlier epoch counts too, because To may still be in that epoch.
+func (t *Transition) MayBeComplete(h *History) bool {
+	last := Drained
+	if t.needsAdmission {
+		last = Admitted
+	}
+	for _, mark := range t.marks { // their events may have been compacted
+		if mark.Step >= last {
+			return true
+		}
+	}
+	return slices.ContainsFunc(h.Events(), func(e Event) bool { return e.Kind == Progress && e.Since == t.ID && e.Of.Step >= last })
+}
+
+// IsCurrentIn reports whether the steps of the transition still count in a later ring.
+func (t *Transition) IsCurrentIn(r *Ring) bool {
+	return slices.ContainsFunc(r.Transitions(), func(later *Transition) bool { return later.ID == t.ID && later.epoch == t.epoch })
 }
 
 // Announce returns the event with which a member announces a step.

@@ -128,6 +128,18 @@ var modes = map[string]struct {
 	"interval": {sync: func(int, *rand.Rand) bool { return false }, interval: true},
 }
 
+// inMode returns small options with the named durability.
+func inMode(t *testing.T, name string, fs vfs.FS) Options {
+	t.Helper()
+	d, err := ParseDurability(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := small(fs)
+	o.Durability = d
+	return o
+}
+
 // After each of many crashes, a store holds exactly the first n batches, where n is at least
 // the number synced and at most the number applied.
 func TestCrashKeepsPrefix(t *testing.T) {
@@ -138,7 +150,7 @@ func TestCrashKeepsPrefix(t *testing.T) {
 			for seed := range 5 {
 				rng := rand.New(rand.NewPCG(uint64(seed), 0))
 				fs := vfs.NewCrashableMem()
-				s := open(t, small(fs))
+				s := open(t, inMode(t, name, fs))
 				applied, durable := 0, 0
 				for range 6 {
 					for range rng.IntN(60) {
@@ -162,7 +174,7 @@ func TestCrashKeepsPrefix(t *testing.T) {
 					}
 					crashed := crash(fs, rng)
 					closeStore(t, s)
-					fs, s = crashed, open(t, small(crashed))
+					fs, s = crashed, open(t, inMode(t, name, crashed))
 					n := checkPrefix(t, s)
 					if n < durable || n > applied {
 						t.Fatalf("seed %d: %d batches applied, %d synced, %d found", seed, applied, durable, n)
@@ -186,7 +198,7 @@ func TestCrashUnderConcurrentCommits(t *testing.T) {
 	for seed := range 5 {
 		rng := rand.New(rand.NewPCG(uint64(seed), 0))
 		fs := &busyDisk{MemFS: vfs.NewCrashableMem()}
-		s := open(t, small(fs))
+		s := open(t, inMode(t, durabilities[seed%len(durabilities)], fs))
 		var mu sync.Mutex
 		durable := 0
 		var work sync.WaitGroup
@@ -329,20 +341,22 @@ func TestSyncsCoverBufferedBatches(t *testing.T) {
 			return s.Run(ctx)
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				fs := vfs.NewCrashableMem()
-				s := opened(t, small(fs))
-				put(t, s, "k", "v", false)
-				if _, buffered := engineOf(s).buffer.Get(row("k")); !buffered {
-					t.Fatal("the batch is not buffered")
-				}
-				if err := syncLog(s); err != nil {
-					t.Fatal(err)
-				}
-				want(t, opened(t, small(fs.CrashClone(vfs.CrashCloneCfg{}))), "k", "v")
+		for mode := range modes {
+			t.Run(name+"/"+mode, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					fs := vfs.NewCrashableMem()
+					s := opened(t, inMode(t, mode, fs))
+					put(t, s, "k", "v", false)
+					if _, buffered := engineOf(s).buffer.Get(row("k")); !buffered {
+						t.Fatal("the batch is not buffered")
+					}
+					if err := syncLog(s); err != nil {
+						t.Fatal(err)
+					}
+					want(t, opened(t, small(fs.CrashClone(vfs.CrashCloneCfg{}))), "k", "v")
+				})
 			})
-		})
+		}
 	}
 }
 

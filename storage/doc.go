@@ -14,7 +14,7 @@
 //   - A node never mints under an actor whose earlier dots the disk may have lost ([Store.Actor],
 //     [Store.NextIncarnation]; invariant: unique dots).
 //
-// # What a crash can lose
+// # What a power failure can lose
 //
 // Of the writes that one replica has acknowledged, by [Durability]:
 //
@@ -24,8 +24,7 @@
 //	interval  about the last second
 //
 // "About the last second" is what was applied since [Store.Run] last synced. A crash of the
-// process and one of the machine are alike here, because batches without a sync wait in a
-// write-back buffer (package writeback).
+// process alone loses nothing: the replica calls [Store.Flush] before it acknowledges (wal.go).
 //
 // # Damaged rows
 //
@@ -57,7 +56,7 @@
 //
 //	version, listpos         cells and their merge; the positions of list elements
 //	rowkey, codec            the keys of rows; the encoding of numbers and strings
-//	writeback                buffers the log between syncs
+//	writeback                sorts the rows between two flushes of the log
 //	cleanstop, inventory     notice files that were lost or changed
 //	rdb                      Redis's formats for values and files
 //	atomicfile               replaces a file in one step

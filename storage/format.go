@@ -41,7 +41,7 @@ const (
 	FormatSiblingRows = 8
 
 	// Format is the newest format. A release that stores no new bytes keeps it.
-	Format = 8
+	Format = 9
 
 	adviceOlder = "replace one node after the other: move its directory away, start it with an empty one, under its name and with --join, " +
 		"and wait until DCLUSTER SETTLED says 1; or start the version of dynaring that wrote it"
@@ -100,6 +100,15 @@ func (s *Store) loadFormat(maxFormat int) error {
 	}
 	s.format.Store(int32(format))
 	return err
+}
+
+// ReadFormat returns the format of a data directory, which may be in use; 0 if there is none yet.
+func ReadFormat(dir string) (int, error) {
+	content, err := readMarker(vfs.Default, dir, formatFile)
+	if err != nil || content == nil {
+		return 0, err
+	}
+	return parseFormat(content)
 }
 
 func checkEmpty(fsys vfs.FS, dir string) error {

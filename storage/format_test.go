@@ -72,7 +72,7 @@ var storedConstants = map[string]*regexp.Regexp{
 	"coordinator/command/stream": regexp.MustCompile(`^[a-z]\w*Name `),
 }
 
-// constantsOf returns "package name value" for each stored constant of a package. All kinds of keys count too.
+// constantsOf returns "package name value" for each stored constant of a package. All kinds of keys, and all rules, count too.
 func constantsOf(t *testing.T, pkg string) (found []string) {
 	t.Helper()
 	files, _ := filepath.Glob(filepath.Join("..", pkg, "*.go"))
@@ -94,11 +94,12 @@ func constantsOf(t *testing.T, pkg string) (found []string) {
 }
 
 func constantsIn(block *ast.GenDecl, pkg string) (found []string) {
-	kinds := pkg == "storage/version" && block.Specs[0].(*ast.ValueSpec).Names[0].Name == "String"
+	first := block.Specs[0].(*ast.ValueSpec).Names[0].Name
+	kinds := pkg == "storage/version" && (first == "String" || first == "LastWriter")
 	for i, spec := range block.Specs {
 		c := spec.(*ast.ValueSpec)
 		name, value := c.Names[0].Name, strconv.Itoa(i)
-		if kinds = kinds && name != "knownKinds"; !kinds && len(c.Values) > 0 {
+		if kinds = kinds && !strings.HasPrefix(name, "known"); !kinds && len(c.Values) > 0 {
 			value = strings.ReplaceAll(types.ExprString(c.Values[0]), " ", "")
 		}
 		if kinds || storedConstants[pkg].MatchString(name+" "+value) {

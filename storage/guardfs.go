@@ -47,6 +47,9 @@ type guardFS struct {
 	waits   diskWaits
 	pending pendingIO
 
+	defersSyncs bool                    // logs are walFiles
+	wal         atomic.Pointer[walFile] // the latest of them
+
 	rewriting    string       // the input of the blob rewrite in progress
 	flushedBytes atomic.Int64 // written by the flush in progress; Pebble reports only its tables
 
@@ -197,6 +200,11 @@ func (g *guardFS) create(what, name string, c vfs.DiskWriteCategory, open func()
 		file := g.wrapFile(f, name, short)
 		if file.flushed = c == flush; (c == flush || c == compaction) && strings.HasSuffix(name, tableSuffix) {
 			return newTableFile(file), nil
+		}
+		if file.meter && g.defersSyncs {
+			log := newWALFile(file)
+			g.wal.Store(log)
+			return log, nil
 		}
 		return file, nil
 	case short == abortWhenFull && g.fault.err() == nil:

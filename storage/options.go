@@ -12,16 +12,15 @@ import (
 )
 
 // Durability says whose disk has to hold a write before it is acknowledged. The store itself
-// only ever does what each [Store.Apply] asks; the mode is kept here for callers that need to
-// know it.
+// only ever does what each [Store.Apply] asks, and [Store.Flush] is cheap in all modes but Always.
 type Durability int
 
 const (
 	// Always: every replica syncs before it acknowledges.
 	Always Durability = iota
-	// One: the coordinator's replica syncs, the others acknowledge from memory.
+	// One: the coordinator's replica syncs, the others only flush the log to the kernel.
 	One
-	// Interval: all acknowledge from memory; the log is synced every second.
+	// Interval: all flush the log to the kernel, and sync it every second.
 	Interval
 )
 

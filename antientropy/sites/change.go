@@ -3,11 +3,13 @@ package sites
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Change is a change of sites that an operator requests.
@@ -16,6 +18,7 @@ type Change struct {
 	Site      string    // SetHome: "" takes the home away
 	This      string    // AddSite: the name for the existing site, if it has none
 	Nodes     int       // AddSite: how many have to join before it loads; 0: N, or as many as this site has if that is fewer
+	Home      string    // AddSite: the home of the databases that have none, or NoHome
 	Databases []uint8   // SetHome
 	Force     bool      // RemoveSite, SetHome: do not wait for the other sites
 	DryRun    bool
@@ -49,6 +52,8 @@ func refuse(format string, args ...any) (plan, error) {
 // Change begins a change, and says what will happen. It returns when the change is on this node's disk,
 // or with a *gossip.RefusedError if the change would do harm or makes no sense.
 func (s *Sites) Change(c Change) (string, error) {
+	s.deciding.Lock()
+	defer s.deciding.Unlock()
 	v := s.opts.Mesh.View()
 	if v.Ring == nil {
 		return "", s.opts.Mesh.LoadingError()
@@ -61,11 +66,30 @@ func (s *Sites) Change(c Change) (string, error) {
 		return p.text, err
 	}
 	for _, e := range p.events {
-		if e.Of = cmp.Or(e.Of, new(ring.SiteEvent)); err == nil {
-			err = s.add(e)
+		e.Of = cmp.Or(e.Of, new(ring.SiteEvent))
+		if e.Kind == ring.AddSite && s.opts.Gate.Upgraded(peer.VersionAdmission) {
+			s.opts.Gate.Require(peer.VersionAdmission)
+			e.Of.Step = ring.Admitted
+		}
+		if err := s.add(e); err != nil {
+			return p.text, err
 		}
 	}
-	return p.text, err
+	return p.text, nil
+}
+
+// mayHaveOpened reports whether a site that is new as far as r knows may take writes already. A node of
+// another new site cannot rule that out, because no site waits for its consent.
+func (s *Sites) mayHaveOpened(r, site *ring.Ring) bool {
+	history := s.opts.Mesh.View().History
+	return site.IsNew() && slices.ContainsFunc(r.Transitions(), func(t *ring.Transition) bool {
+		return t.Kind == ring.AddSite && t.To == site && (r.IsNew() || t.MayBeComplete(history))
+	})
+}
+
+func refuseOpened(site *ring.Ring) (plan, error) {
+	return refuse("site %s may have ended its loading, and take writes already. Try again when dynaring cluster status shows it as active. "+
+		"If it is gone for good, dynaring cluster site remove %[1]s --force gives those writes up", site.Site())
 }
 
 // leavesOneSite reports whether a change has this site go on without the only other one.
@@ -145,13 +169,41 @@ func (s *Sites) planAdd(r *ring.Ring, c Change) (p plan, _ error) {
 	if why := s.obstacle(r, r.Sites()...); why != "" {
 		return refuse("a new site needs all that every node holds, and %s: try again when that has ended", why)
 	}
-	nodes := cmp.Or(c.Nodes, min(r.Config().N, len(r.Members())))
-	p.events = append(p.events, ring.Event{Kind: ring.AddSite, Site: c.Site, MinMembers: nodes})
-	p.text += fmt.Sprintf("Nodes that are started with --site %s join the new site. Once it has %d of them, it copies all data over the link, and then serves clients.", c.Site, nodes)
-	if len(r.Sites()) == 1 {
-		p.text += " From then on, pops, SET NX and WATCH are exclusive only within a site, unless their database has a home."
+	home, err := s.planFirstHome(r, this, c.Home)
+	if err != nil {
+		return plan{}, err
 	}
+	nodes := cmp.Or(c.Nodes, min(r.Config().N, len(r.Members())))
+	p.events = slices.Concat(p.events, home.events, []ring.Event{{Kind: ring.AddSite, Site: c.Site, MinMembers: nodes}})
+	p.text += fmt.Sprintf("Nodes that are started with --site %s join the new site. Once it has %d of them, it copies all data over the link, and then serves clients.", c.Site, nodes)
+	p.text = strings.TrimSpace(p.text + " " + home.text)
 	return p, nil
+}
+
+// planFirstHome decides who writes the databases without a home once a site is added. There is no default: with
+// none, two sites grant the same lock, and with a home, the new site refuses writes. this is the name of r's site.
+func (s *Sites) planFirstHome(r *ring.Ring, this, home string) (plan, error) {
+	c := Change{Site: home}
+	for db := range math.MaxUint8 + 1 {
+		if site, _ := r.Home(uint8(db)); site == "" {
+			c.Databases = append(c.Databases, uint8(db))
+		}
+	}
+	switch {
+	case len(c.Databases) == 0:
+		return plan{}, nil
+	case home == "":
+		return refuse("say which site writes the databases that have no home. With --home %s only that site does, as locks and queues need, and the others answer READONLY. "+
+			"With --home none every site does, so two sites can grant the same lock, or pop the same job", this)
+	case strings.EqualFold(home, NoHome):
+		return plan{text: "Pops, SET NX and WATCH are exclusive only within a site, unless their database has a home."}, nil
+	case home == this && !r.HasOtherSites():
+		c.Force = true // no other site has written, so there is nothing to wait for
+		return plan{homeEvent(c), fmt.Sprintf("Only site %s writes databases %s: the new site answers writes with READONLY.", home, ListDatabases(c.Databases))}, nil
+	case r.OfSite(home) == nil:
+		return refuse("site %s cannot be a home before it has all data: use --home %s. A home can move later, with dynaring cluster site home", home, this)
+	}
+	return s.planHome(r, r.OfSite(home), c)
 }
 
 func (s *Sites) planRemove(r, site *ring.Ring, c Change) (plan, error) {
@@ -161,8 +213,10 @@ func (s *Sites) planRemove(r, site *ring.Ring, c Change) (plan, error) {
 	if heir >= 0 {
 		why = s.obstacle(r, site, r.Sites()[heir])
 	}
-	switch {
-	case site.IsNew():
+	switch opened := s.mayHaveOpened(r, site); {
+	case opened && !c.Force:
+		return refuseOpened(site)
+	case site.IsNew() && !opened:
 		return plan{append(holdsWithout(site), events...), fmt.Sprintf("Site %s is still loading, and takes no writes. It is removed at once, and its nodes stop serving.", c.Site)}, nil
 	case c.Force && why == "" && site.State() == ring.Active:
 		return refuse("site %s answers: remove it without --force, which loses nothing", c.Site)
@@ -209,6 +263,7 @@ func (s *Sites) planHome(r, site *ring.Ring, c Change) (plan, error) {
 		}
 	}
 	databases, why := ListDatabases(c.Databases), s.obstacle(r, involved...)
+	opened := slices.IndexFunc(r.Sites(), func(o *ring.Ring) bool { return s.mayHaveOpened(r, o) })
 	switch {
 	case site.State() != ring.Active:
 		return refuse("site %s is not active, so it cannot be a home", c.Site)
@@ -218,6 +273,8 @@ func (s *Sites) planHome(r, site *ring.Ring, c Change) (plan, error) {
 		return refuse("only site %s itself can take a home by force: ask one of its nodes", c.Site)
 	case c.Force:
 		return plan{homeEvent(c), fmt.Sprintf("Site %s takes the home of databases %s at once, without the writes that have not arrived here. A site that is only cut off goes on writing them until the link is back, so a lock can be held twice and a job can run twice.", c.Site, databases)}, nil
+	case opened >= 0: // the move would not wait for its writes
+		return refuseOpened(r.Sites()[opened])
 	case why != "":
 		return refuse("the home would have to wait, and no site could write meanwhile: %s. Try again when that has ended. If the old home is lost, --force takes it at once", why)
 	}

@@ -59,6 +59,11 @@ func (p exchangePeers) Up(node string) bool {
 	return site != nil && p.s.opts.Mesh.Peers.Up(node) && r.IsLinked(site) && p.s.monitor.latest().isHandedOff(r, site)
 }
 
+// WatchConnection is [peer.Peers.WatchConnection].
+func (p exchangePeers) WatchConnection(node string) (check func() error) {
+	return p.s.opts.Mesh.Peers.WatchConnection(node)
+}
+
 // Call sends a request unless a suspension forbids that. Any cells in it were read before: see Sites.runSeals.
 func (p exchangePeers) Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
 	if r := p.s.ring(); r.SiteOf(to) == nil || !r.IsLinked(r.SiteOf(to)) {

@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -29,6 +30,7 @@ type Options struct {
 	Steady       bool // a catch-up does not yield to clients' writes
 
 	Mesh         *mesh.Mesh
+	Gate         *upgrade.Gate
 	Store        *storage.Store
 	Replica      *replica.Replica
 	Coordinator  *coordinator.Coordinator
@@ -52,6 +54,10 @@ type Sites struct {
 	change   stall.Job // this node's steps of all transitions
 	hintless sync.Map  // by site: the time.Time at which there were last no hints for it
 	refusing sync.Map  // by site: since when it has refused hints in every pass
+
+	// deciding is held from a look at the history until the event that rests on it has been added. So this
+	// node either lets a new site open, or removes it as one without writes, but never both.
+	deciding sync.Mutex
 }
 
 // New connects the coordinator's writes to the other sites. Nothing is sent before Run.

@@ -181,6 +181,8 @@ func (s *Sites) waitsFor(t *ring.Transition) (why string, stuck bool) {
 		return "it waits for " + names, false
 	case step == ring.Fetched:
 		return "it waits for " + names + " to fetch what site " + strings.Join(ring.SiteNames(t.From), " and ") + " has", false
+	case step == ring.Admitted:
+		return "it waits for " + names + " to learn that it has all data", false
 	default:
 		return "it waits for " + names + " to get a copy within the site", false
 	}

@@ -55,6 +55,11 @@ func (s *Sites) advance(ctx context.Context, r *ring.Ring, t *ring.Transition) (
 	if err != nil {
 		return fmt.Errorf("%s: %w", describe(t), err)
 	}
+	s.deciding.Lock()
+	defer s.deciding.Unlock()
+	if !t.IsCurrentIn(s.ring()) { // an operator's change may rest on this step being untaken
+		return nil
+	}
 	return s.add(t.Announce(self, step))
 }
 

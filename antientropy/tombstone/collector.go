@@ -41,6 +41,7 @@ type Options struct {
 type Peers interface {
 	peer.Caller
 	Up(name string) bool
+	WatchConnection(name string) (check func() error)
 }
 
 // Views provides the current view of the cluster. *gossip.Gossip implements it.

@@ -21,7 +21,8 @@ import (
 // This file sweeps the dead fields of collections, however busy these are. It needs no equal digests,
 // only causal stability:
 //
-//  1. Read what all owners have observed. From now on, none of them writes concurrently with that history.
+//  1. Read what all owners have observed, and have them sync it. From now on, none of them writes concurrently
+//     with that history, not even after a crash.
 //  2. Wait for sweepDelay, and pass the barrier. No member has a hint, a stray or an old pin of the key. So
 //     every concurrent write has reached an owner, or is lost.
 //  3. Read the owners' heads again. A replica that has their dots has all those writes.
@@ -120,8 +121,8 @@ func (c *Collector) confirmStable(ctx context.Context, v *gossip.View, due []*sw
 	return passed
 }
 
-// readHeads gives each sweep the stripped cells of all its key's owners, in all sites. It returns those
-// whose owners have answered.
+// readHeads gives each sweep the stripped cells of all its key's owners, in all sites, once no crash can take
+// these back. It returns the sweeps whose owners have answered.
 func (c *Collector) readHeads(ctx context.Context, r *ring.Ring, all []*sweep) []*sweep {
 	byOwner, scope := map[string][]*sweep{}, r.Scope()
 	isBlocked := func(s *sweep) bool { return c.isBlocked(s.key.Slot, scope.Owners(s.key.Slot)) }
@@ -135,6 +136,7 @@ func (c *Collector) readHeads(ctx context.Context, r *ring.Ring, all []*sweep) [
 	var mu sync.Mutex
 	began := c.store.Uptime()
 	failed := forEachNode(maps.Keys(byOwner), func(owner string) error {
+		checkConnection := c.peers.WatchConnection(owner)
 		for left := byOwner[owner]; len(left) > 0; {
 			heads, err := c.readHeadsAt(ctx, owner, left)
 			if err != nil {
@@ -146,10 +148,27 @@ func (c *Collector) readHeads(ctx context.Context, r *ring.Ring, all []*sweep) [
 			}
 			mu.Unlock()
 		}
-		return nil
+		return c.syncOwner(ctx, owner, checkConnection)
 	})
 	c.setAside(failed, began)
+	for owner := range failed {
+		for _, s := range byOwner[owner] {
+			c.outages[owner].slots[s.key.Slot] = true
+		}
+	}
 	return slices.DeleteFunc(all, isBlocked)
+}
+
+// syncOwner has an owner sync the heads that it has shown. This node's own need no sync, because its crash
+// ends its sweeps.
+func (c *Collector) syncOwner(ctx context.Context, owner string, checkConnection func() error) error {
+	if owner == c.opts.Self {
+		return nil
+	}
+	if _, _, err := peer.Ask(ctx, c.peers, owner, peer.KindProbe, wire.ProbeSynced, callLimit); err != nil {
+		return errNoAnswer(err)
+	}
+	return checkConnection()
 }
 
 // readHeadsAt returns an owner's stripped cells of at least the first key.

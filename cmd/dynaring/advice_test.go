@@ -102,7 +102,7 @@ func TestAdviceOnBackups(t *testing.T) {
 		o.send("SET k v")
 		unreadable.Store("*")
 		o.send("BGSAVE")
-		verify := o.awaitStatus("dynaring backup .* --s3-endpoint " + regexp.QuoteMeta(bucket.URL) + " --verify")
+		verify := o.awaitStatus("dynaring backup .* --s3-endpoint " + regexp.QuoteMeta(bucket.URL) + " --verify-only")
 		unreadable.Store("")
 		if out, err := exec.CommandContext(t.Context(), "sh", "-c", verify).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", verify, err, out)

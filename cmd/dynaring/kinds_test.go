@@ -105,7 +105,7 @@ func (n *testNode) checkPieces(key string) {
 	}
 	n.want(datatype.OfRDB(whole.Kind).Kind.String(), "TYPE", key)
 	var got, want loader.Digest
-	for piece, err := range loader.ReadPieces(n.t.Context(), n.client, []byte(key)) {
+	for piece, err := range loader.ReadPieces(n.t.Context(), n.client, []byte(key), true) {
 		if err != nil {
 			n.t.Fatal(err)
 		}

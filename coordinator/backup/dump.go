@@ -38,6 +38,7 @@ type Dump struct {
 	begun   chan chan error // hands the receiver of a result to run
 	failure atomic.Pointer[string]
 	stale   atomic.Pointer[fs.FileInfo] // Redis's file, as the last save has left it
+	isLeft  atomic.Bool                 // findRedisDump has lately found the file; a status must not wait for the disk
 
 	mu struct {
 		sync.Mutex
@@ -156,6 +157,7 @@ func (d *Dump) run(ctx context.Context) {
 		return
 	}
 	for {
+		d.isLeft.Store(d.findRedisDump() != nil)
 		select {
 		case result := <-d.begun:
 			result <- d.save(ctx)

@@ -188,6 +188,7 @@ func (s *Scheduler) self() policy.Member {
 
 func (s *Scheduler) selfLocked() policy.Member {
 	m := policy.Member{Name: s.opts.Mesh.Self, Running: s.mu.Running, DumpProblem: s.dump.Problem()}
+	m.DumpFile, m.DumpWritten = s.dump.Path(), unixMilli(s.dump.SaveState().Last)
 	t := s.target.Load()
 	if t.destination != nil {
 		m.Destination, m.Problem, m.Schedule, m.Keep = t.destination.String(), s.mu.problem, t.scheduleText, t.keep

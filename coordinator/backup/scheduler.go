@@ -124,6 +124,15 @@ func (s *Scheduler) Configure(settings Settings) error {
 // Dump returns this member's dump file.
 func (s *Scheduler) Dump() DumpFile { return s.dump }
 
+// OldDump returns the path of the file that Redis has left and no save renews. It returns "" if there is
+// none, or a save has been asked for, which makes that file one of the backups' problems.
+func (s *Scheduler) OldDump() string {
+	if !s.dump.isLeft.Load() || s.dump.IsStale() {
+		return ""
+	}
+	return s.dump.opts.Settings.RedisDump
+}
+
 // beginSchedule notes that this member follows its schedule from now on.
 func (s *Scheduler) beginSchedule() {
 	s.mu.Lock()
@@ -169,7 +178,7 @@ func (s *Scheduler) followSchedule(ctx context.Context) {
 			continue
 		}
 		c, now := s.view(), s.now()
-		if !s.opts.Serving() || !c.HasDestination() && s.dump.Problem() == "" && exchanged.IsZero() {
+		if !s.opts.Serving() || !c.HasDestination() && s.dump.Path() == "" && s.dump.Problem() == "" && exchanged.IsZero() {
 			continue // a member that has never had anything to report sends nothing
 		}
 		_, running := c.Runner()

@@ -13,9 +13,8 @@ import (
 
 // The defaults of Settings.
 const (
-	DefaultSchedule   = "24h"
-	DefaultKeep       = 7
-	DefaultRDBVersion = rdbfile.VersionRedis70
+	DefaultSchedule = "24h"
+	DefaultKeep     = 7
 )
 
 // maxKeep bounds Settings.Keep, as each backup reads the headers of those before.
@@ -30,7 +29,7 @@ type Settings struct {
 	Schedule string // see policy.ParseSchedule
 	Keep     int
 
-	RDBVersion int // 0: the default
+	RDBVersion int // 0: the oldest that can express the data
 
 	SaveTo    string // the file that SAVE and BGSAVE write; "": none
 	RedisDump string // the file that Redis would write by this node's redis.conf; "": it has none

@@ -137,7 +137,7 @@ func verifyCommand(b policy.Backup) string {
 	if b.Endpoint != "" {
 		line += " --s3-endpoint " + b.Endpoint
 	}
-	return line + " --verify"
+	return line + " --verify-only"
 }
 
 // Reply returns the reply of DCLUSTER BACKUPS. Times are Unix ms, and 0 stands for none.
@@ -160,9 +160,15 @@ func (s Status) Reply() proto.Map {
 		f := s.Failures[node]
 		failures = append(failures, proto.Map{"node", node, "ended", unixMilli(f.Ended), "count", f.Count, "reason", f.Reason})
 	}
+	dumps := []any{}
+	for _, m := range s.Members {
+		if m.DumpFile != "" {
+			dumps = append(dumps, proto.Map{"node", m.Name, "file", m.DumpFile, "written", m.DumpWritten})
+		}
+	}
 	return proto.Map{
 		"now", unixMilli(s.Now), "count", int64(s.Count), "last", last, "next", unixMilli(s.NextDue()),
-		"members", members, "failures", failures, "problems", s.Problems(),
+		"members", members, "failures", failures, "problems", s.Problems(), "dumps", dumps,
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -61,6 +60,13 @@ func (l *deferredWrite) Number() int64             { return 0 }
 func (l *deferredWrite) Written() *version.Version { return nil }
 
 func (l *deferredWrite) Change(c replica.Change) error {
+	var fields []version.FieldChange
+	if c.Edit != nil {
+		fields = c.Edit.Changes
+	}
+	if err := l.a.call.Env.CheckCarried(c.Siblings, fields); err != nil {
+		return err
+	}
 	l.change = c
 	l.a.changes = append(l.a.changes, *l)
 	return nil
@@ -127,10 +133,14 @@ func (a *CrossSlot) Writes() (commands []Request) {
 		}
 		kind, expiry, content := version.String, l.change.Expiry, [][]byte{l.change.Value}
 		switch l.change.Kind {
+		case replica.Put:
+			if l.change.Siblings != nil {
+				flags, content = flags|changeWithSiblings, [][]byte{l.change.Siblings.Append(nil)}
+			}
 		case replica.Edit: // always replaces the key: SMOVE and LMOVE do not run cross-slot
 			kind, expiry, content = l.change.Edit.Kind, l.change.Edit.Expiry, elementsOf(l.change.Edit)
-			if setsFieldExpiry(l.change.Edit) {
-				flags, content = flags|changeWithExpiries, expiringFieldsOf(l.change.Edit)
+			if needsFieldArgs(l.change.Edit) {
+				flags, content = flags|changeWithFieldArgs, fieldsOf(l.change.Edit)
 			}
 		case replica.Delete:
 			seen := tx.cell.Context()
@@ -146,8 +156,9 @@ const noKind version.Kind = 0xff
 
 // The flags of a [Change].
 const (
-	changeIfMissing    byte = 1 << iota // it answers null if the key exists
-	changeWithExpiries                  // each field's value is followed by its expiry
+	changeIfMissing     byte = 1 << iota // it answers null if the key exists
+	changeWithFieldArgs                  // each field's value is followed by its [FieldArg]
+	changeWithSiblings                   // the string is an encoded [version.Carried]
 )
 
 // changeArgs returns the first arguments of a [Change], which replaces a key by a value of a
@@ -168,25 +179,25 @@ func elementsOf(e *version.Edit) (args [][]byte) {
 	return args
 }
 
-func setsFieldExpiry(e *version.Edit) bool {
+func needsFieldArgs(e *version.Edit) bool {
 	for i := range e.Changes {
-		if e.Changes[i].Expiry != 0 {
+		if e.Changes[i].Expiry != 0 || e.Changes[i].Siblings != nil {
 			return true
 		}
 	}
 	return false
 }
 
-func expiringFieldsOf(e *version.Edit) (args [][]byte) {
+func fieldsOf(e *version.Edit) (args [][]byte) {
 	for _, c := range e.Changes {
-		args = append(args, c.Name, c.Value, strconv.AppendInt(nil, c.Expiry, 10))
+		args = append(args, c.Name, c.Value, FieldArg(&c))
 	}
 	return args
 }
 
 // argsPerField returns how many arguments of a [Change] make one field.
 func argsPerField(c *Call) int {
-	if c.Args[2][1]&changeWithExpiries != 0 {
+	if c.Args[2][1]&changeWithFieldArgs != 0 {
 		return 3
 	}
 	return 2
@@ -219,6 +230,13 @@ func change(tx *Tx, c *Call) Reply {
 		return tx.deleteSeen(c.Context, content[1:])
 	case c.Args[2][1]&changeIfMissing != 0 && tx.Exists():
 		return Reply{}
+	case c.Args[2][1]&changeWithSiblings != 0 && kind == version.String:
+		siblings, err := parseCarried(content[0])
+		if err != nil {
+			return tx.Fail(err)
+		}
+		tx.PutSiblings(siblings)
+		return OK()
 	case kind == version.String:
 		tx.Put(content[0], c.Expiry)
 		return OK()
@@ -228,9 +246,8 @@ func change(tx *Tx, c *Call) Reply {
 	for field := range slices.Chunk(content, argsPerField(c)) {
 		f := version.FieldChange{Name: field[0], Value: field[1]}
 		if len(field) > 2 {
-			var ok bool
-			if f.Expiry, ok = codec.ParseInteger(field[2]); !ok {
-				return tx.Fail(ErrSyntax)
+			if err := parseFieldArg(&f, field[2]); err != nil {
+				return tx.Fail(err)
 			}
 		}
 		e.Changes = append(e.Changes, f)

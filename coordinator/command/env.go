@@ -45,6 +45,8 @@ type Env struct {
 
 	// The remaining functions may be nil.
 
+	// ConfirmedTime returns the latest time that a majority's clocks have reached; nil: Now.
+	ConfirmedTime func() time.Time
 	// Events returns the enabled classes of keyspace events.
 	Events func() wire.Events
 	// Missed reports that a read has found no key.

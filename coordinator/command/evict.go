@@ -69,7 +69,7 @@ func evict(tx *Tx, c *Call) Reply {
 	return Int(1)
 }
 
-// IsLongExpired reports whether a cell still holds values that have expired by every node's clock.
+// IsLongExpired reports whether a cell still holds values that have all expired by every node's clock.
 func IsLongExpired(c *version.Cell, now int64) bool {
-	return c.End() > 0 && c.End() <= now-replica.ClockMargin.Milliseconds()
+	return c.End() > 0 && c.WholeDeadFrom() <= now-replica.ClockMargin.Milliseconds()
 }

@@ -129,7 +129,7 @@ func (s *MultiKey) addKey(c *Call, access CellAccess) error {
 	if c.More == len(s.keys)-1 {
 		s.txs = s.txs[:0]
 	}
-	s.txs = append(s.txs, Tx{Now: access.Now(), cell: access.Cell(), access: access, txn: c.SlotTxn, multi: s, env: c.Env})
+	s.txs = append(s.txs, Tx{Now: access.Now(), cell: access.Cell(), access: access, txn: c.SlotTxn, multi: s, env: c.Env, err: c.checkExpiries(access.Cell(), access.Now())})
 	switch {
 	case c.More > 0:
 		return nil

@@ -144,7 +144,11 @@ func ParseFillArgs(args [][]byte) (a FillArgs, err error) {
 		return a, ErrSyntax
 	}
 	for f := range slices.Chunk(fields, 3) {
-		a.Fields = append(a.Fields, version.FieldChange{Name: f[0], Value: append([]byte{}, f[1]...), Expiry: number(f[2])})
+		field := version.FieldChange{Name: f[0], Value: append([]byte{}, f[1]...)}
+		if parseFieldArg(&field, f[2]) != nil || field.Expiry < 0 {
+			return a, ErrSyntax
+		}
+		a.Fields = append(a.Fields, field)
 	}
 	return a, err
 }

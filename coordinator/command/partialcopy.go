@@ -61,7 +61,7 @@ func (a *CrossSlot) setCopy(key int, read *Reply) (err error) {
 		tx.cell, err = version.DecodeCell(bytes.Clone(read.Bytes()))
 	}
 	a.txs[key] = tx
-	return err
+	return cmp.Or(err, a.call.checkExpiries(tx.cell, tx.Now))
 }
 
 // Load implements loader.

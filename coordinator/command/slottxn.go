@@ -21,13 +21,16 @@ type SlotTxn struct {
 const ErrChanged = Fault("ERR a watched key has changed: nothing was done to the keys of this hash slot")
 
 // WatchState is what WATCH remembers of a key: a digest of its writes, and whether it exists,
-// so that expiry counts as a change.
+// so that expiry counts as a change. So does the expiry of a sibling that another one outlives.
 func (tx *Tx) WatchState() []byte {
 	b := binary.BigEndian.AppendUint64(nil, tx.cell.Fingerprint())
-	if tx.Exists() {
-		return append(b, 1)
+	if !tx.Exists() {
+		return append(b, 0)
 	}
-	return append(b, 0)
+	if at := tx.cell.Succession(tx.Now); at != 0 {
+		b = binary.BigEndian.AppendUint64(b, uint64(at))
+	}
+	return append(b, 1)
 }
 
 // watch handles [Watch]: it answers the key's WatchState.

@@ -65,6 +65,8 @@ type Options struct {
 	// WriteQuorum is [route.Router.WriteQuorum], and ExcessBytes [storage.Store.ExcessBytes].
 	WriteQuorum func(asked, width int) int
 	ExcessBytes func() int64
+	// UnlessPaused calls evict unless CLIENT PAUSE has frozen the keys, and reports whether it has.
+	UnlessPaused func(evict func()) bool
 	// Pipeline runs the commands. The evictor is its only user.
 	Pipeline *coordinator.Pipeline
 	Logger   *slog.Logger
@@ -151,7 +153,11 @@ func (e *Evictor) evictExcess(ctx context.Context, rank, tolerated int64) {
 			return
 		}
 		e.purgeExpired(ctx, e.writable(s))
-		err := e.evictBatch(ctx, e.writable(s), min(excess, max((ranks-rank)*slack, excess/batchDivisor)))
+		var err error
+		bytes := min(excess, max((ranks-rank)*slack, excess/batchDivisor))
+		if !e.opts.UnlessPaused(func() { err = e.evictBatch(ctx, e.writable(s), bytes) }) {
+			return
+		}
 		if err != nil && excess <= slack {
 			return // the bound holds, or the excess is tolerated for now
 		}

@@ -38,7 +38,9 @@ const (
 
 // WatchExpiry turns expiry notifications on or off.
 func (sc *Scanner) WatchExpiry(on bool) {
-	if sc.expiries.enable(on, sc.opts.Now().UnixMilli()); on {
+	now := sc.opts.Now().UnixMilli()
+	sc.successions.enable(on, now)
+	if sc.expiries.enable(on, now); on {
 		wakeup.Signal(sc.watched)
 	}
 }
@@ -48,7 +50,30 @@ func (sc *Scanner) NoteExpiry(n *wire.ChangeBatch) {
 	now := sc.opts.Now().UnixMilli()
 	for i := range n.Changes {
 		sc.expiries.record(&n.Changes[i].Key, n.Changes[i].End, now)
+		sc.noteSuccession(&n.Changes[i].Key, n.Changes[i].Succession, now)
 	}
+}
+
+// noteSuccession leaves an outdated entry in the index, so that the keys without siblings cost nothing.
+func (sc *Scanner) noteSuccession(k *wire.Key, at, now int64) {
+	if at != 0 {
+		sc.successions.record(k, at, now)
+	}
+}
+
+// invalidateSucceeded invalidates the keys of which plain reads see another sibling by now. They still exist, so there is no event.
+func (sc *Scanner) invalidateSucceeded(now int64) {
+	if scan := sc.successions.beginScan(now); scan != nil { // scanExpiries fills this index too
+		sc.successions.endScan(scan, now)
+	}
+	due := sc.successions.takeExpired(now, maxExpiryBatch)
+	for _, x := range due {
+		k := x.key()
+		if cell, err := sc.replica.GetWithHints(k); err == nil { // the scrub reports a damaged row
+			sc.noteSuccession(&k, cell.Succession(now), now)
+		}
+	}
+	sc.invalidateExpired(due)
 }
 
 // Run reports keys as they expire, until ctx ends.
@@ -68,6 +93,7 @@ func (sc *Scanner) Run(ctx context.Context) {
 			scans.Go(func() { sc.scanExpiries(ctx, scan) })
 		}
 		sc.invalidateExpired(expired)
+		sc.invalidateSucceeded(now)
 		unconfirmed = sc.announceExpired(ctx, append(unconfirmed, expired...))
 		if len(expired) < maxExpiryBatch {
 			select {
@@ -177,7 +203,13 @@ func (sc *Scanner) scanExpiries(ctx context.Context, scan *expiryScan) {
 }
 
 func (sc *Scanner) scanSlotExpiries(ctx context.Context, scan *expiryScan, slot uint16) (err error) {
-	visit := func(k wire.Key, cell *version.Cell) { sc.expiries.recordScanned(scan, &k, cell.KeyEnd()) }
+	visit := func(k wire.Key, cell *version.Cell) {
+		sc.expiries.recordScanned(scan, &k, cell.KeyEnd())
+		if len(cell.Versions) > 1 {
+			now := sc.opts.Now().UnixMilli()
+			sc.noteSuccession(&k, cell.Succession(now), now)
+		}
+	}
 	for after := []byte(nil); ; {
 		if after, err = sc.replica.VisitSlot(ctx, slot, after, wire.MaxPage, visit); err != nil || len(after) == 0 {
 			return err

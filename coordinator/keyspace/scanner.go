@@ -33,13 +33,16 @@ type Scanner struct {
 	peers    route.Peers
 	replica  *replica.Replica
 	expiries expiryIndex
-	watched  chan struct{} // capacity 1: expiry notifications were turned on
+	// successions has the keys whose newest sibling expires before another one ([version.Cell.Succession]).
+	successions expiryIndex
+	watched     chan struct{} // capacity 1: expiry notifications were turned on
 }
 
 // New returns the Scanner of the node that has the replica r.
 func New(opts Options, router *route.Router, quorums *quorum.Quorums, r *replica.Replica) *Scanner {
+	limit := cmp.Or(opts.ExpiryIndexBytes, defaultExpiryIndexBytes)
 	return &Scanner{
 		opts: opts, log: opts.Logger, router: router, quorums: quorums, peers: router.Peers(), replica: r,
-		expiries: expiryIndex{limit: cmp.Or(opts.ExpiryIndexBytes, defaultExpiryIndexBytes)}, watched: make(chan struct{}, 1),
+		expiries: expiryIndex{limit: limit}, successions: expiryIndex{limit: limit}, watched: make(chan struct{}, 1),
 	}
 }

@@ -16,6 +16,9 @@ type Effects struct {
 	merged int                // as in Options
 	change storage.SizeChange // by the calls in the workspace
 
+	// w is the highest W option of its writes, if that may be more than the W of the Session; else 0.
+	w int
+
 	writes   int            // calls
 	receipts receipt.Bundle // of delegated requests
 }
@@ -70,6 +73,9 @@ func (t *Txn) noteCalls(calls []*command.Call) {
 		}
 		s.writes++
 		e.writes++
+		if c.Quorum > t.opts.W {
+			e.w = max(e.w, c.Quorum)
+		}
 		if !c.ChecksWatch && !c.Blocks() {
 			e.flags |= isWrite
 		}

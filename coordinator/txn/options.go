@@ -73,7 +73,7 @@ type Session struct {
 // Executor runs a client's calls, and fills in each Reply or Err.
 type Executor interface {
 	// NewExec returns a frame without commands that has the client's current protocol and quorums. A
-	// script may change them from one call to the next.
+	// script may change the protocol from one call to the next.
 	NewExec() forward.Exec
 	// RunAsLeader runs calls on slots that this node leads. It applies those on one slot in one step
 	// of the slot's lane, and replicates their writes. The calls are sorted by slot.
@@ -140,6 +140,10 @@ type Options struct {
 
 // isOptional reports whether the transaction joins work that can also run apart.
 func (o *Options) isOptional() bool { return o.Merged > 0 || o.Hidden == JoinedPipeline }
+
+// commitsAlone reports whether the transaction has a commit of its own, at its client's node. Only then may its calls raise
+// W: other transactions would have to wait for that quorum too, and neither a shipment nor a receipt carries it.
+func (o *Options) commitsAlone() bool { return !o.isOptional() && o.Guest == nil && o.Delegated == nil }
 
 // patience returns how long a transaction waits for its locks. Joined work soon gives up, as only a part of it may have to
 // wait. But transactions that share a slot would then queue for it one by one, and so make the next merged commit give up too.

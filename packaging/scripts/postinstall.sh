@@ -10,16 +10,30 @@ if [ -d /run/systemd/system ]; then
   systemctl daemon-reload || true
 fi
 
+# Only a node that runs is restarted, and only if this release accepts its settings: else it would stay down.
+restart_if_valid() {
+  pid=$(systemctl show --property MainPID --value dynaring.service) || pid=0
+  if [ "${pid:-0}" = 0 ]; then
+    return
+  fi
+  if ! dynaring check --running-node "$pid" >/dev/null; then
+    echo "dynaring was not restarted, and still runs the previous release, because this one refuses its settings." >&2
+    echo "Correct them, and then run: systemctl restart dynaring" >&2
+    return
+  fi
+  # deb-systemd-invoke obeys the machine's policy-rc.d.
+  "$(command -v deb-systemd-invoke || echo systemctl)" try-restart dynaring.service ||
+    echo "dynaring did not restart: see journalctl -u dynaring" >&2
+}
+
 case "$1 ${2:-}" in
   "configure " | "1 ")
     echo "dynaring is installed, but not started. For a cluster, first edit /etc/dynaring/node.toml."
     echo "Then run: systemctl enable --now dynaring"
     ;;
   *)
-    # Only a node that runs is restarted. deb-systemd-invoke obeys the machine's policy-rc.d.
     if [ -d /run/systemd/system ]; then
-      "$(command -v deb-systemd-invoke || echo systemctl)" try-restart dynaring.service ||
-        echo "dynaring did not restart: see journalctl -u dynaring" >&2
+      restart_if_valid
     fi
     ;;
 esac

@@ -37,6 +37,8 @@ type Change struct {
 	Key Key
 	By  uint64 // the only client that has written it, by a number that the client's node chose; 0: unknown
 	End int64  // Unix ms at which the key expires, as in [version.Cell.KeyEnd]. It is not sent.
+	// Succession is [version.Cell.Succession]. It is not sent.
+	Succession int64
 
 	// From and To are the cell's digests before and after, by which a subscriber matches the
 	// reports of several replicas. To is 0 if it is unknown. For an Expiry, To is the time of

@@ -19,7 +19,7 @@ var testSpecs = []spec.Spec{
 	{Name: "mset", Group: "string", Flags: "write", Keys: spec.Keys{spec.KeyRange(1, -1, 2, "OW update")}},
 	{Name: "copy", Group: "generic", Flags: "write", Keys: spec.Keys{spec.Key(1, "RO access"), spec.Key(2, "OW update")}},
 	{Name: "sort", Group: "generic", Flags: "write", ACL: "list dangerous", Keys: spec.Keys{spec.Key(1, "RO access")}},
-	{Name: "dget", Group: "string", Flags: "readonly", Since: spec.Own, Keys: spec.Keys{spec.Key(1, "RO access")}},
+	{Name: "dget", Group: "string", Flags: "readonly", Since: spec.Own, Counterparts: "get", Keys: spec.Keys{spec.Key(1, "RO access")}},
 	{Name: "select", Group: "connection", Flags: "fast"},
 	{Name: "auth", Group: "connection", Flags: "fast no_auth"},
 	{Name: "publish", Group: "pubsub", Flags: "pubsub fast"},

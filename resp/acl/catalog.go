@@ -53,6 +53,9 @@ type Command struct {
 	keys       []keyAccess
 	findKeys   KeyFinder
 	channels   channelArgs
+
+	counterparts []string // see [spec.Spec]; by name, because they may be added later
+	catalog      *Catalog
 }
 
 // KeyFinder locates the keys of a command whose key specifications do not suffice, as MIGRATE's.
@@ -87,6 +90,7 @@ func (c *Catalog) Add(info *spec.Info, findKeys KeyFinder) *Command {
 	cmd := &Command{
 		info: info, container: c.byName[info.Container], findKeys: findKeys,
 		noAuth: slices.Contains(info.Flags, "no_auth"), channels: channelCommands[info.Name],
+		counterparts: strings.Fields(info.Counterparts), catalog: c,
 	}
 	for _, name := range info.Categories {
 		cmd.categories |= categoryNamed(strings.TrimPrefix(name, "@"))

@@ -104,8 +104,29 @@ func (c *commandRules) indexCommand(rule commandRule, position int) {
 }
 
 // decide reports whether the command is allowed with any arguments, and the position of the rule
-// that says so. A rule about a container is also about its subcommands.
+// about it. Rules written for Redis cannot name our own commands, so unless a rule does, such a
+// command also needs the permission for its counterparts.
 func (c *commandRules) decide(cmd *Command) (allowed bool, position int) {
+	allowed, position = c.lastRule(cmd)
+	if !allowed || len(cmd.counterparts) == 0 {
+		return allowed, position
+	}
+	isNamed := position > 0 && position == c.byName[cmd.info.Name]
+	return isNamed || c.allowsCounterparts(cmd), position
+}
+
+func (c *commandRules) allowsCounterparts(cmd *Command) bool {
+	for _, name := range cmd.counterparts {
+		if allowed, _ := c.lastRule(cmd.catalog.byName[name]); !allowed {
+			return false
+		}
+	}
+	return true
+}
+
+// lastRule returns what the last rule about a command says, and its position. A rule about a
+// container is also about its subcommands.
+func (c *commandRules) lastRule(cmd *Command) (allowed bool, position int) {
 	for ; cmd != nil; cmd = cmd.container {
 		position = max(position, c.byName[cmd.info.Name])
 		for rest := uint64(cmd.categories & c.categories); rest != 0; rest &= rest - 1 {

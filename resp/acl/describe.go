@@ -232,7 +232,8 @@ func (c *Catalog) correctCommands(described, actual *commandRules) (rules []comm
 		want, position := actual.decide(cmd)
 		have, ok := corrected[cmd.container]
 		if !ok {
-			have, _ = described.decide(cmd)
+			have, _ = described.lastRule(cmd)
+			have = have && actual.allowsCounterparts(cmd) // as the corrections leave them
 		}
 		if have != want {
 			rules, corrected[cmd] = append(rules, commandRule{want, cmd.info.Name}), want

@@ -14,7 +14,7 @@
 // The other parts of the feature are below this package:
 //
 //	users     stores the cluster's users, in a register that Paxos replicates (ring/paxos/register)
-//	userfile  applies an ACL file, or the user lines of a configuration
+//	userfile  applies requirepass, and an ACL file or the user lines of a configuration
 //	login     authenticates a connection, and delays failed logins
 //	aclcmd    the command ACL
 //

@@ -106,7 +106,7 @@ func decodeUser(b []byte, previous *Users) (u *User, ok bool) {
 	}
 	u = &User{name: name, flags: userFlags(r.Byte())}
 	for range r.Count(sha256.Size) {
-		u.passwords = append(u.passwords, passwordHash(r.Take(sha256.Size)))
+		u.passwords = append(u.passwords, PasswordHash(r.Take(sha256.Size)))
 	}
 	for n := r.UpTo(1 + MaxSelectors); n > 0 && !r.Bad; n-- {
 		u.selectors = append(u.selectors, readSelector(&r))

@@ -142,7 +142,7 @@ func (u *User) applyPasswordRule(sign byte, secret string) error {
 		if err != nil || len(given) != len(hash) || secret != lower(secret) {
 			return errHash
 		}
-		hash = passwordHash(given)
+		hash = PasswordHash(given)
 	}
 	if sign == '>' || sign == '#' {
 		if u.addPassword(hash); len(u.passwords) > MaxPasswords {

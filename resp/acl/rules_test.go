@@ -28,6 +28,8 @@ func TestRulesAreDescribed(t *testing.T) {
 		"+@all -config +config|help":         "off resetchannels +@all -@admin -config +config|help",
 		"+@read -dget":                       "off resetchannels -@all +@read -dget",
 		"+select|0 +select|0 +select|One":    "off resetchannels -@all +select|0 +select|One",
+		"+@all -get":                         "off resetchannels +@all -get",
+		"+@all +dget -get":                   "off resetchannels +@all -get +dget",
 		"+select|0 -@fast":                   "off resetchannels -@all",
 		"( ~a +get ) (&*)":                   "off resetchannels -@all (~a resetchannels -@all +get) (&* -@all)",
 		`("~it's")`:                          `off resetchannels -@all ("~it's" resetchannels -@all)`,
@@ -183,13 +185,22 @@ func TestLastCommandRuleDecides(t *testing.T) {
 		}
 		for _, cmd := range testCatalog.commands {
 			for _, arg := range []string{"0", "KEY"} {
-				want := cmd.noAuth || modelAllows(rules, cmd, arg)
+				want := cmd.noAuth || modelAllows(rules, cmd, arg) && modelAllowsCounterparts(rules, cmd, arg)
 				if got := users.Lookup("u").Check(parseCommand(testCatalog, cmd.info.Name+" "+arg+" b")); (got.Reason == Allowed) != want {
 					t.Fatalf("%s %s: %v", cmd.info.Name, arg, got.Reason)
 				}
 			}
 		}
 	})
+}
+
+func modelAllowsCounterparts(rules []string, cmd *Command, arg string) bool {
+	byNameAlone := make([]string, len(rules)) // no category allows anything
+	for i, rule := range rules {
+		byNameAlone[i] = strings.Replace(rule, "+@", "-@", 1)
+	}
+	return modelAllows(byNameAlone, cmd, arg) ||
+		!slices.ContainsFunc(cmd.counterparts, func(name string) bool { return !modelAllows(rules, testCatalog.byName[name], "") })
 }
 
 func modelAllows(rules []string, cmd *Command, arg string) (allowed bool) {

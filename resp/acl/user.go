@@ -16,7 +16,7 @@ type User struct {
 	name      string
 	id        uint64
 	flags     userFlags
-	passwords []passwordHash
+	passwords []PasswordHash
 	selectors []selector // the first is the root selector, which rules outside parentheses change
 
 	// Set by seal.
@@ -24,7 +24,11 @@ type User struct {
 	encoded      string
 }
 
-type passwordHash = [sha256.Size]byte
+// PasswordHash is all that is kept of a password.
+type PasswordHash = [sha256.Size]byte
+
+// HashPassword returns the hash of a password.
+func HashPassword(password string) PasswordHash { return sha256.Sum256([]byte(password)) }
 
 // userFlags are stored: their values must not change.
 type userFlags uint8
@@ -85,8 +89,21 @@ func (u *User) Enabled() bool { return u.flags&enabled != 0 }
 // NoPassword reports whether the user is "nopass": any password is right.
 func (u *User) NoPassword() bool { return u.flags&noPassword != 0 }
 
+// Passwords returns a copy of the hashes of the user's passwords.
+func (u *User) Passwords() []PasswordHash { return slices.Clone(u.passwords) }
+
 // Unrestricted reports whether every check allows everything, so that callers may skip them.
 func (u *User) Unrestricted() bool { return u.unrestricted }
+
+// MayRunAll reports whether the user may run every command, and so can give itself any right.
+func (u *User) MayRunAll() bool {
+	for i := range u.selectors {
+		if u.selectors[i].commands.allowsAll() {
+			return true
+		}
+	}
+	return false
+}
 
 // Equal reports whether two users have the same name, passwords and rules. Either may be nil.
 // Different rules may still allow the same: see [Catalog.Differences].
@@ -98,7 +115,7 @@ func (u *User) Equal(other *User) bool {
 func (u *User) Digest() uint64 { return xxhash.Sum64String(u.encoded) }
 
 // nobody stands in for an unknown user, so that a login takes as long as for a known one.
-var nobody = &User{passwords: make([]passwordHash, 1)}
+var nobody = &User{passwords: make([]PasswordHash, 1)}
 
 // Accepts reports whether the user may log in with a password. u may be nil, for an unknown user.
 // The time that it takes tells neither how close the password is, nor why it was refused.
@@ -121,17 +138,17 @@ func (u *User) acceptsAllOf(other *User) bool {
 	if other.Enabled() && other.NoPassword() {
 		return u.Enabled() && u.NoPassword()
 	}
-	return !other.Enabled() || !slices.ContainsFunc(other.passwords, func(hash passwordHash) bool { return !u.AcceptsHash(hash) })
+	return !other.Enabled() || !slices.ContainsFunc(other.passwords, func(hash PasswordHash) bool { return !u.AcceptsHash(hash) })
 }
 
 // WithPassword returns the user with one more password, and without "nopass".
 func (u *User) WithPassword(password string) *User {
 	changed := u.clone()
-	changed.addPassword(sha256.Sum256([]byte(password)))
+	changed.addPassword(HashPassword(password))
 	return changed.seal()
 }
 
-func (u *User) addPassword(hash passwordHash) {
+func (u *User) addPassword(hash PasswordHash) {
 	u.flags &^= noPassword
 	if !slices.Contains(u.passwords, hash) {
 		u.passwords = append(u.passwords, hash)

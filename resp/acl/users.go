@@ -134,8 +134,20 @@ func (t *Users) Load(file *Users) *Users {
 	}).replaceUsers(file.sorted)
 }
 
-// WithRequirePass returns the table as it holds on a node with the setting requirepass: the default
-// user has this password too, and is not "nopass". An empty password changes nothing.
+// WithDefaultPasswords returns the table in which the default user has exactly these passwords, or
+// is "nopass" if there are none.
+func (t *Users) WithDefaultPasswords(hashes []PasswordHash) *Users {
+	u := t.defaultUser.clone()
+	u.passwords, u.flags = nil, u.flags|noPassword
+	for _, hash := range hashes {
+		u.addPassword(hash)
+	}
+	return t.replaceUsers([]*User{u.seal()})
+}
+
+// WithRequirePass returns the table as it holds on a node whose requirepass the cluster has yet to
+// take: the default user has this password too, and is not "nopass". An empty
+// password changes nothing.
 func (t *Users) WithRequirePass(password string) *Users {
 	if password == "" {
 		return t

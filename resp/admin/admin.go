@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"encoding/hex"
@@ -23,10 +24,15 @@ type Options struct {
 	// Start has the initial values of CONFIG's parameters, including the immutable ones, such
 	// as port and dir. All others have Redis's defaults. Parameters are then applied as if by
 	// CONFIG SET.
-	Start      map[string]string
-	Parameters []Parameter
-	Process    Process
-	Cluster    ClusterParameters // nil: all parameters are this server's own
+	Start       map[string]string
+	Parameters  []Parameter
+	Process     Process
+	Protections Protections
+	Cluster     ClusterParameters // nil: all parameters are this server's own
+
+	// SetPassword makes a new requirepass the password of the cluster's default user. Clients may see
+	// its error. nil: requirepass is this server's own.
+	SetPassword func(ctx context.Context, password string) error
 
 	// ReloadTLS gives the TLS ports new settings, and reads their files again. If it fails, the
 	// ports go on as before. nil: no port speaks TLS.
@@ -53,16 +59,16 @@ type Node interface {
 }
 
 // Process is what clients may ask of the process that the server runs in. Each function,
-// and Level, may be nil.
+// and each pointer, may be nil.
 type Process struct {
 	// Sync makes sure that all earlier writes are on disk.
 	Sync func() error
-	// SyncsEveryWrite says that the store does what "appendfsync always" asks for.
-	SyncsEveryWrite bool
 	// Stop begins a clean stop. It returns at once.
 	Stop func()
 	// Level is the level of the log, which CONFIG SET loglevel changes.
 	Level *slog.LevelVar
+	// HidesUserData is the value of hide-user-data-from-log, which the log obeys.
+	HidesUserData *atomic.Bool
 	// Rewrite writes parameters that CONFIG SET has changed to the configuration file
 	// of the process; nil: there is no such file.
 	Rewrite func([]Parameter) error
@@ -76,7 +82,6 @@ type Admin struct {
 	started  time.Time
 	runID    string // 40 hex digits, new at every start
 	config   *config
-	syncs    syncs
 	memory   memoryUse
 	keyspace [topology.ClusterView + 1][1 + topology.MaxReplicaPorts]keyspaceCount // by view and port
 

@@ -95,7 +95,7 @@ func (o operator) History(context.Context) (any, error) {
 
 func (o operator) Ring(context.Context) (any, error) { return []any{}, nil }
 
-func (o operator) Backups(context.Context) (any, error) { return proto.Map{"count", 0}, nil }
+func (o operator) Backups(context.Context, *acl.User) (any, error) { return proto.Map{"count", 0}, nil }
 
 func (o operator) Peek(_ context.Context, q Peek) (any, error) {
 	return []string{string(q.Key.Key), q.Node, q.Version, q.Cursor}, nil

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -132,11 +133,10 @@ type config struct {
 	all    []*parameter
 	now    atomic.Pointer[dispatch.Settings] // derived from the values
 
-	syncsEveryWrite bool   // Process.SyncsEveryWrite
-	servesTLS       bool   // some port speaks TLS
-	tlsPort         string // the value of tls-port that is true
-	dialTLS         func(TLSSettings) (*tls.Config, error)
-	cluster         ClusterParameters // see useCluster
+	protections Protections
+	servesTLS   bool // some port speaks TLS
+	dialTLS     func(TLSSettings) (*tls.Config, error)
+	cluster     ClusterParameters // see useCluster
 
 	mu struct {
 		sync.Mutex
@@ -150,7 +150,7 @@ type config struct {
 func newConfig(start map[string]string, o *Options) (*config, error) {
 	c := &config{
 		all: parameters(), byName: map[string]*parameter{},
-		syncsEveryWrite: o.Process.SyncsEveryWrite, servesTLS: o.ReloadTLS != nil, dialTLS: o.DialTLS,
+		protections: o.Protections, servesTLS: o.ReloadTLS != nil, dialTLS: o.DialTLS,
 	}
 	c.mu.values, c.mu.set = map[*parameter]string{}, map[*parameter]bool{}
 	for _, p := range c.all {
@@ -167,7 +167,6 @@ func newConfig(start map[string]string, o *Options) (*config, error) {
 		}
 		c.mu.values[p] = value
 	}
-	c.tlsPort = c.value("tls-port")
 	now, err := c.newSettings()
 	c.now.Store(now)
 	return c, err
@@ -175,8 +174,11 @@ func newConfig(start map[string]string, o *Options) (*config, error) {
 
 // value returns a parameter's value. The mutex is held.
 func (c *config) value(name string) string {
+	if c.cluster != nil && name == MaxmemoryName {
+		name = maxdata.MaxDataName
+	}
 	if c.cluster != nil && slices.Contains(ClusterParameterNames, name) {
-		return c.cluster.Parameters()[name]
+		return cmp.Or(c.cluster.Parameters()[name], c.byName[name].byDefault)
 	}
 	return c.mu.values[c.byName[name]]
 }
@@ -260,14 +262,24 @@ func (c *config) changed() []Parameter {
 	return out
 }
 
+// MaxmemoryName is Redis's name for max-data. If both are given, max-data holds.
+const MaxmemoryName = "maxmemory"
+
+// HideUserDataName is the parameter that keeps keys and values out of the log.
+const HideUserDataName = "hide-user-data-from-log"
+
 // RedisVersionName is the parameter that says which version of Redis the cluster announces.
 const RedisVersionName = "announce-redis-version"
 
 // EventsName is the parameter that says which keyspace events are published.
 const EventsName = "notify-keyspace-events"
 
+// NodeDefaultNames are those of the cluster's parameters for which each node goes by its own file, until
+// CONFIG SET gives the cluster a value.
+var NodeDefaultNames = []string{EventsName, minReplicasName, maxLagName}
+
 // ClusterParameterNames are the parameters that have one value for the whole cluster.
-var ClusterParameterNames = append([]string{RedisVersionName, EventsName}, maxdata.ParameterNames...)
+var ClusterParameterNames = slices.Concat([]string{MaxmemoryName, RedisVersionName}, NodeDefaultNames, maxdata.ParameterNames)
 
 // ClusterParameters keeps the parameters that have one value for the whole cluster:
 // [ClusterParameterNames]. It is given only values that have been checked.
@@ -311,12 +323,20 @@ func selectClusterParameters(list []Parameter) maxdata.Parameters {
 			selected[p.Name] = p.Value
 		}
 	}
+	if size, set := selected[MaxmemoryName]; set {
+		selected[maxdata.MaxDataName] = cmp.Or(selected[maxdata.MaxDataName], size)
+		delete(selected, MaxmemoryName)
+	}
 	return selected
 }
 
 // checkForCluster returns the parameters that are the cluster's. If there are any, it checks all.
 func (c *config) checkForCluster(list []Parameter) (maxdata.Parameters, error) {
-	if c.cluster == nil || !slices.ContainsFunc(list, func(p Parameter) bool { return isOfCluster(p.Name) }) {
+	isShared := func(given Parameter) bool {
+		p := c.byName[strings.ToLower(given.Name)] // which may be an alias
+		return p != nil && isOfCluster(p.name)
+	}
+	if c.cluster == nil || !slices.ContainsFunc(list, isShared) {
 		return nil, nil
 	}
 	draft, err := NewDraft()

@@ -191,8 +191,8 @@ var fractionalSize = regexp.MustCompile(`^[0-9]*[.,][0-9]+ ?[a-zA-Z]+$`)
 // minMaxData is the least bound. A smaller one most likely lacks its unit, and would evict all keys.
 const minMaxData = 64 << 10
 
-// checkMaxData is stricter than Redis is with maxmemory: a size that is empty or wraps around
-// must not become another bound.
+// checkMaxData is stricter than Redis: a size that is empty or wraps around must
+// not become another bound.
 func checkMaxData(_, text string) (string, error) {
 	match := maxDataSize.FindStringSubmatch(strings.ToLower(text))
 	if fractionalSize.MatchString(text) {
@@ -215,6 +215,15 @@ func checkMaxData(_, text string) (string, error) {
 		return "", faultf("argument must be at least %dkb, or 0 for no bound: is a unit missing, as in 20gb?", minMaxData>>10)
 	}
 	return strconv.FormatInt(n*unit, 10), nil
+}
+
+// checkMaxmemory is checkMaxData, with Redis's error for what Redis refuses too.
+func checkMaxmemory(old, text string) (string, error) {
+	value, err := checkMaxData(old, text)
+	if _, ok := parseMemory(text); err != nil && !ok {
+		return "", fault("argument must be a memory value")
+	}
+	return value, err
 }
 
 // checkPolicy also takes the policies that Redis has added since the version whose error it gives.

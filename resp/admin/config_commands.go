@@ -7,7 +7,6 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // configure sets up CONFIG's parameters.
@@ -29,6 +29,9 @@ func (a *Admin) configure() (err error) {
 		start["dir"], start["dbfilename"] = filepath.Dir(a.dump().Path()), filepath.Base(a.dump().Path())
 	}
 	if a.config, err = newConfig(start, &a.opts); err != nil {
+		return err
+	}
+	if err := a.config.checkSafeguards(a.opts.Parameters); err != nil {
 		return err
 	}
 	all := slices.DeleteFunc(slices.Clone(a.config.all), func(p *parameter) bool { // these have flags
@@ -47,7 +50,10 @@ func (a *Admin) configure() (err error) {
 	if a.opts.Cluster != nil {
 		a.config.useCluster(a.opts.Cluster)
 	}
-	a.config.logIgnored(a.opts.Logger, all) // last: whether a parameter has an effect may depend on a later one
+	all = slices.DeleteFunc(all, func(p *parameter) bool { // in a redis.conf, they have chosen the durability and what is loaded
+		return p.name == "appendonly" || p.name == "aof-load-truncated"
+	})
+	a.config.logHarmless(a.opts.Logger, all) // last: whether a parameter has an effect may depend on a later one
 	return nil
 }
 
@@ -57,6 +63,9 @@ func errParameter(p Parameter, err error) error {
 
 // Set applies changed lines of the node's file as CONFIG SET does: all of them or none.
 func (a *Admin) Set(list []Parameter) error {
+	if err := a.config.checkSafeguards(list); err != nil {
+		return err
+	}
 	changes, err := a.config.checkForCluster(list)
 	if len(changes) > 0 {
 		err = a.config.cluster.Set(context.Background(), changes)
@@ -75,6 +84,11 @@ func (a *Admin) setInCluster(c *dispatch.Caller, args [][]byte, list []Parameter
 	if len(changes) == 0 {
 		return err
 	}
+	if least, set := changes[minReplicasName]; set && least != "0" && len(c.Server.AllOthers()) > 0 {
+		if err := c.Keys.Env.CheckUpgraded(peer.VersionMinReplicas, minReplicasName); err != nil {
+			return err
+		}
+	}
 	if err := c.ConfirmLogin(args); err == nil {
 		return a.config.cluster.Set(c.Context, changes)
 	} else if !errors.Is(err, login.ErrProvisional) {
@@ -92,7 +106,7 @@ func (a *Admin) setInCluster(c *dispatch.Caller, args [][]byte, list []Parameter
 // value that is set again is not logged again: applications do that on every connection.
 func (a *Admin) setLocally(list []Parameter) error {
 	news, err := a.set(list, a.opts.ReloadTLS)
-	a.config.logIgnored(a.opts.Logger, news)
+	a.config.logHarmless(a.opts.Logger, news)
 	return err
 }
 
@@ -115,7 +129,7 @@ func (a *Admin) setRevertibly(list []Parameter) (revert func(), err error) {
 	}, nil
 }
 
-// set is config.set, and also sets the level of the log.
+// set is config.set, and also passes the log its settings.
 func (a *Admin) set(list []Parameter, reloadTLS func(TLSSettings) error) (news []*parameter, err error) {
 	before := a.config.named("loglevel")
 	if news, err = a.config.set(list, reloadTLS); err != nil {
@@ -123,6 +137,9 @@ func (a *Admin) set(list []Parameter, reloadTLS func(TLSSettings) error) (news [
 	}
 	if now := a.config.named("loglevel"); now != before && a.opts.Process.Level != nil {
 		a.opts.Process.Level.Set(LevelOf(now))
+	}
+	if hides := a.opts.Process.HidesUserData; hides != nil && slices.Contains(news, a.config.byName[HideUserDataName]) {
+		hides.Store(a.config.named(HideUserDataName) == yes)
 	}
 	return news, nil
 }
@@ -159,7 +176,7 @@ func (c *config) shown(to *dispatch.Caller, p *parameter) string {
 	switch {
 	case p.name == "appendonly":
 		return yes
-	case p.name == "appendfsync" && c.syncsEveryWrite:
+	case p.name == "appendfsync" && c.protections.SyncsEveryWrite:
 		return "always"
 	case p.name == "appendfsync":
 		return "everysec"
@@ -180,13 +197,15 @@ func (a *Admin) configSet(c *dispatch.Caller, args [][]byte) any {
 	for pair := range slices.Chunk(args[2:], 2) {
 		list = append(list, Parameter{string(pair[0]), string(pair[1])})
 	}
-	if slices.ContainsFunc(list, a.config.changesTLSPort) {
-		return errConfigSet("tls-port", fault(fixedTLSPort))
+	if p, err := a.config.findUnmet(list); err != nil {
+		return errConfigSet(p.Name, err)
 	}
 	if err := a.setInCluster(c, args, list); err != nil {
 		return err
 	}
-	password := a.config.named("requirepass")
+	if err := a.setPassword(c, args, list); err != nil {
+		return err
+	}
 	err := c.SetRevertibly(args, func() (revert func(), err error) { return a.setRevertibly(list) })
 	if bad, ok := errors.AsType[*tlsError](err); ok {
 		a.opts.Logger.Warn("CONFIG SET cannot change TLS: keeping the previous certificates and settings", "err", bad.error)
@@ -194,20 +213,9 @@ func (a *Admin) configSet(c *dispatch.Caller, args [][]byte) any {
 	} else if err != nil {
 		return err
 	}
-	if a.config.named("requirepass") != password {
-		a.opts.Logger.Warn("CONFIG SET requirepass has changed the password of this node alone: every other node serves the same keys under its own", "client", c.Session.Addr)
-	}
 	c.Server.SettingsChanged()
 	c.Server.SlowLog.Shrink(a.config.now.Load().SlowLogLength)
 	return proto.OK
-}
-
-// changesTLSPort reports whether p asks to open, move or close the TLS port. A client that asks is
-// refused, as it would go on to rely on that. In the node's own settings it only causes a warning,
-// so that the node still starts.
-func (c *config) changesTLSPort(p Parameter) bool {
-	port, err := strconv.ParseUint(p.Value, 10, 16)
-	return strings.EqualFold(p.Name, "tls-port") && err == nil && strconv.FormatUint(port, 10) != c.tlsPort
 }
 
 // configRewrite writes the parameters that CONFIG SET changed to the configuration file.

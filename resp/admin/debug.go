@@ -15,11 +15,15 @@ import (
 const (
 	// errDebug refuses clients from other machines: DEBUG is for tests on one machine.
 	errDebug    = fault(`ERR DEBUG command not allowed: this server takes it from a local connection only`)
+	errDebugOff = fault("ERR DEBUG command not allowed: to take it from local connections, write enable-debug-command local in the redis.conf")
 	errProtocol = fault("ERR Wrong protocol type name. Please use one of the following: string|integer|double|bignum|null|array|set|map|attrib|push|verbatim|true|false")
 )
 
 // debug is DEBUG, for tests of client libraries.
 func (a *Admin) debug(c *dispatch.Caller, args [][]byte) any {
+	if a.config.named("enable-debug-command") == no {
+		return errDebugOff
+	}
 	host, _, err := net.SplitHostPort(c.Session.Addr)
 	if ip := net.ParseIP(host); err == nil && ip != nil && !ip.IsLoopback() {
 		return errDebug

@@ -43,18 +43,6 @@ func (d *Draft) TLS() TLSSettings { return newTLSSettings(d.config.named) }
 // Changed returns the parameters that were set.
 func (d *Draft) Changed() []Parameter { return d.config.changed() }
 
-// Ignored judges a line of a redis.conf that is not passed to the server, because its parameter
-// is immutable and has no flag. It returns a warning if the line is a safeguard, and whether
-// the line differs from the default.
-func (d *Draft) Ignored(name, value string) (warning string, differs bool) {
-	c := d.config
-	p := c.byName[name]
-	c.mu.Lock()
-	c.mu.values[p] = value
-	c.mu.Unlock()
-	return c.warning(p), value != p.byDefault
-}
-
 // Names returns the names of all parameters.
 func (d *Draft) Names() (names []string) {
 	for _, p := range d.config.all {
@@ -64,8 +52,8 @@ func (d *Draft) Names() (names []string) {
 }
 
 // CheckParameters returns the error with which [New] would refuse some [Options.Parameters].
-func CheckParameters(list []Parameter) error {
-	c, err := newConfig(nil, new(Options))
+func CheckParameters(list []Parameter, node Protections) error {
+	c, err := newConfig(nil, &Options{Protections: node})
 	if err != nil {
 		return err
 	}
@@ -74,5 +62,5 @@ func CheckParameters(list []Parameter) error {
 			return errParameter(p, err)
 		}
 	}
-	return nil
+	return c.checkSafeguards(list)
 }

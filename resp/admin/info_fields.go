@@ -186,7 +186,7 @@ func (a *Admin) infoPersistence(c *dispatch.Caller) []Field {
 		[]Field{
 			line("aof_last_rewrite_time_sec", -1),
 			line("aof_current_rewrite_time_sec", -1),
-			line("aof_last_bgrewrite_status", saveStatus(a.syncs.state())),
+			line("aof_last_bgrewrite_status", "ok"),
 		},
 		zeros("aof_rewrites", "aof_rewrites_consecutive_failures"),
 		[]Field{line("aof_last_write_status", "ok")},
@@ -252,7 +252,7 @@ var noReplication = strings.Repeat("0", 40)
 
 func (a *Admin) infoReplication(c *dispatch.Caller) []Field {
 	r := replicationOf(c)
-	return append(r.fields(c.SyncedReplicas()),
+	return append(r.fields(c),
 		line("master_failover_state", "no-failover"),
 		line("master_replid", a.runID),
 		line("master_replid2", noReplication),

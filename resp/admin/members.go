@@ -36,7 +36,7 @@ type Operator interface {
 	Explain(ctx context.Context, key wire.Key, field []byte) (any, error)
 	// Peek compares the copies of a key, and returns a page of its value.
 	Peek(context.Context, Peek) (any, error)
-	Backups(context.Context) (any, error)
+	Backups(context.Context, *acl.User) (any, error)
 }
 
 // Peek is the arguments of DPEEK. Node, Version and Cursor are taken from an earlier reply.
@@ -50,6 +50,11 @@ type Peek struct {
 // askNode returns the handler of a command without arguments that the node answers.
 func askNode(node func(context.Context) (any, error)) func(*dispatch.Caller, [][]byte) any {
 	return func(c *dispatch.Caller, _ [][]byte) any { return replyOrError(node(c.Context)) }
+}
+
+// askNodeAsUser is askNode for a reply that depends on which keys the user may read.
+func askNodeAsUser(node func(context.Context, *acl.User) (any, error)) func(*dispatch.Caller, [][]byte) any {
+	return func(c *dispatch.Caller, _ [][]byte) any { return replyOrError(node(c.Context, c.Session.User)) }
 }
 
 // replyOrError returns the error as the reply, if there is one.

@@ -9,8 +9,8 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
-// replication is the role of a client's port, as ROLE and INFO show it. Every port takes writes, but
-// clients that read from replicas refuse a master.
+// replication is the role of a client's port, as ROLE and INFO show it. Clients that read
+// from replicas refuse a master.
 type replication struct {
 	master   *topology.Endpoint // nil at a master
 	replicas []topology.Replica
@@ -51,15 +51,22 @@ func (a *Admin) role(c *dispatch.Caller, _ [][]byte) any {
 
 // fields begin INFO's section Replication. Clients pass connected_slaves to WAIT, and expect it back. So
 // it is the number of synced replicas, even if more or fewer have an address.
-func (r replication) fields(synced int) []Field {
+func (r replication) fields(c *dispatch.Caller) []Field {
 	if r.master != nil {
+		readOnly := 0
+		if c.AtReadOnlyPort() {
+			readOnly = 1
+		}
 		return []Field{
 			line("role", "slave"), line("master_host", r.master.Host), line("master_port", r.master.Port), line("master_link_status", "up"),
-			line("master_last_io_seconds_ago", 0), line("master_sync_in_progress", 0), line("slave_repl_offset", r.offset), line("slave_read_only", 0),
+			line("master_last_io_seconds_ago", 0), line("master_sync_in_progress", 0), line("slave_repl_offset", r.offset), line("slave_read_only", readOnly),
 			line("connected_slaves", 0),
 		}
 	}
-	fields := []Field{line("role", "master"), line("connected_slaves", synced)}
+	fields := []Field{line("role", "master"), line("connected_slaves", c.SyncedReplicas())}
+	if c.Server.Settings().MinReplicas > 0 {
+		fields = append(fields, line("min_slaves_good_slaves", c.Server.GoodReplicas()))
+	}
 	for i, e := range r.replicas {
 		fields = append(fields, Field{fmt.Sprint("slave", i), fmt.Sprintf("ip=%s,port=%d,state=online,offset=%d,lag=0", e.Host, e.Port, r.offset)})
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/backup"
@@ -16,7 +15,7 @@ import (
 
 // Backups are the backups that the cluster makes of itself.
 type Backups interface {
-	// SaveState returns false if there is no destination. BGSAVE then only syncs, as SAVE does.
+	// SaveState returns false if there is no destination.
 	SaveState() (backup.SaveState, bool)
 	// StartBackup returns once a backup has begun, or ErrSaveInProgress.
 	StartBackup(context.Context) error
@@ -26,21 +25,15 @@ type Backups interface {
 	Dump() backup.DumpFile
 }
 
-// syncs remembers the results of the commands that sync the data directory.
-type syncs struct {
-	warned sync.Once // the warning that no file is written
-
-	mu struct {
-		sync.Mutex
-		backup.SaveState
-	}
-}
-
-func (s *syncs) state() backup.SaveState {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.mu.SaveState
-}
+// A job takes the success of these commands for a file that it can copy, so they are refused where they write none.
+const (
+	errNoDumpFile = fault("ERR this node has no file to save to: start it with --save-to FILE, or run dynaring backup. " +
+		"Acknowledged writes are in the data directory without a save")
+	errNoDestination = fault("ERR BGSAVE has nowhere to write: start the node with --save-to FILE or --backup-to FOLDER, or run dynaring backup")
+	errStaleDump     = fault("ERR BGSAVE would not renew the RDB file that Redis has left, and a job that copies it would save old data: " +
+		"move that file away, or start the node with --save-to")
+	errNoAOF = fault("ERR there is no append-only file to rewrite or copy: the data directory is compacted continuously, and dynaring backup makes a copy")
+)
 
 // backupState returns the state of the backups; false if there is no destination.
 func (a *Admin) backupState() (backup.SaveState, bool) {
@@ -60,16 +53,13 @@ func (a *Admin) dump() backup.DumpFile {
 func (a *Admin) writesDump() bool  { return a.dump() != nil && a.dump().Path() != "" }
 func (a *Admin) isDumpStale() bool { return a.dump() != nil && a.dump().IsStale() }
 
-// saveState returns the state of the dump file, else of the backups, else of the syncs. The file
+// saveState returns the state of the dump file, else of the backups. The file
 // comes first, as a job copies it when LASTSAVE moves. As in Redis, the server's start stands in
 // for a save until there is one, but not for the time of that file.
 func (a *Admin) saveState() backup.SaveState {
-	s, backsUp := a.backupState()
-	switch {
-	case a.writesDump():
+	s, _ := a.backupState()
+	if a.writesDump() {
 		s = a.dump().SaveState()
-	case !backsUp:
-		s = a.syncs.state()
 	}
 	s.Failed = s.Failed || a.isDumpStale()
 	if s.Count == 0 {
@@ -88,28 +78,6 @@ func (a *Admin) syncStore() error {
 	return nil
 }
 
-// syncWrites makes sure that this node's writes are on disk, and answers with a text if that succeeds. It
-// does not take long: acknowledged writes are there already, unless --durability allows a delay.
-func (a *Admin) syncWrites(text proto.Simple) any {
-	a.syncs.warned.Do(func() {
-		a.opts.Logger.Warn("BGREWRITEAOF, SAVE without --save-to, and BGSAVE without that or --backup-to only sync the data directory, " +
-			"and write no file that could be a backup: docs/operate/scheduled-backups.md shows how to make one")
-	})
-	began := a.opts.Now()
-	err := a.syncStore()
-	now := a.opts.Now()
-	a.syncs.mu.Lock()
-	defer a.syncs.mu.Unlock()
-	if a.syncs.mu.Failed = err != nil; err != nil {
-		return err
-	}
-	if !a.isDumpStale() { // LASTSAVE would tell a job to copy that file
-		a.syncs.mu.Last, a.syncs.mu.Took = now, now.Sub(began)
-		a.syncs.mu.Count++
-	}
-	return text
-}
-
 // startDump begins to write the dump file, if there is one to write; else result is nil.
 func (a *Admin) startDump() (result <-chan error, _ error) {
 	if a.dump() != nil {
@@ -122,22 +90,27 @@ func (a *Admin) startDump() (result <-chan error, _ error) {
 }
 
 func (a *Admin) saveNow(c *dispatch.Caller, _ [][]byte) any {
+	return replyOrError(proto.OK, a.writeDump(c.Context))
+}
+
+// writeDump writes the dump file, and waits for that.
+func (a *Admin) writeDump(ctx context.Context) error {
 	result, err := a.startDump()
 	switch {
 	case err != nil:
 		return err
 	case result == nil:
-		return a.syncWrites(proto.OK)
+		return errNoDumpFile
 	}
 	select {
 	case err = <-result:
-	case <-c.Context.Done():
-		err = c.Context.Err()
+	case <-ctx.Done():
+		err = ctx.Err()
 	}
-	if err == nil {
-		err = a.syncStore()
+	if err != nil {
+		return err
 	}
-	return replyOrError(proto.OK, err)
+	return a.syncStore()
 }
 
 func (a *Admin) bgSave(c *dispatch.Caller, args [][]byte) any {
@@ -150,21 +123,19 @@ func (a *Admin) bgSave(c *dispatch.Caller, args [][]byte) any {
 	switch {
 	case err != nil:
 		return err
+	case dumping == nil && !backsUp:
+		return errNoDestination
+	case dumping == nil && a.isDumpStale():
+		return errStaleDump
 	case backsUp:
 		err = a.opts.Backups.StartBackup(c.Context)
 		if dumping != nil && errors.Is(err, backup.ErrSaveInProgress) {
 			err = nil // a scheduled backup must not cost the job its file
 		}
-	case dumping == nil:
-		return a.syncWrites(started)
 	default:
 		err = a.syncStore()
 	}
 	return replyOrError(started, err)
-}
-
-func (a *Admin) bgRewriteAOF(*dispatch.Caller, [][]byte) any {
-	return a.syncWrites("Background append only file rewriting started")
 }
 
 func (a *Admin) acceptBackup(c *dispatch.Caller, _ [][]byte) any {
@@ -179,10 +150,19 @@ func (a *Admin) lastSave(*dispatch.Caller, [][]byte) any { return a.saveState().
 const (
 	errNoShutdown = fault("ERR No shutdown in progress.")
 	errNoStop     = fault("ERR this process cannot be stopped by its clients")
+	errNotLoaded  = fault("LOADING this node cannot save before it has the cluster's data: send SHUTDOWN without SAVE")
 )
 
+// saveBeforeStop is writeDump for SHUTDOWN, which a node takes while it loads. A save would wait for the end of that.
+func (a *Admin) saveBeforeStop(ctx context.Context) error {
+	if a.opts.Node.Loading() {
+		return errNotLoaded
+	}
+	return a.writeDump(ctx)
+}
+
 // shutdown stops this node cleanly. As in Redis, the client gets no reply: its connection
-// ends.
+// ends. With SAVE the node stops only once it has written its dump file, unless FORCE is given.
 func (a *Admin) shutdown(c *dispatch.Caller, args [][]byte) any {
 	given := map[string]bool{}
 	for _, arg := range args[1:] {
@@ -200,6 +180,11 @@ func (a *Admin) shutdown(c *dispatch.Caller, args [][]byte) any {
 		return errNoShutdown
 	case stop == nil:
 		return errNoStop
+	}
+	if given["save"] {
+		if err := a.saveBeforeStop(c.Context); err != nil && !given["force"] {
+			return err
+		}
 	}
 	a.opts.Logger.Info(fmt.Sprintf("stopping, as asked by %s with SHUTDOWN", c.Session.Addr))
 	stop()

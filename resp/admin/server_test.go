@@ -31,6 +31,7 @@ type fakeNode struct {
 	operator
 	now, took atomic.Int64 // Unix ms; ms that counting and looking take
 	counts    int
+	isLoading atomic.Bool
 }
 
 func (n *fakeNode) time() time.Time { return time.UnixMilli(n.now.Load()) }
@@ -73,12 +74,15 @@ func (n *fakeNode) RecentSlots() *topology.SlotTable { return nil }
 
 func (n *fakeNode) Quorum() (int, int, int) { return 1, 1, 1 }
 
+func (n *fakeNode) Others() []string       { return nil }
+func (n *fakeNode) InOtherSites() []string { return nil }
+
 func (n *fakeNode) Members() int { return 2 }
 
 func (n *fakeNode) Expired() int64 { return 7 }
 
 func (n *fakeNode) ExpiredFields() int64 { return 0 }
-func (n *fakeNode) Loading() bool        { return false }
+func (n *fakeNode) Loading() bool        { return n.isLoading.Load() }
 
 // noFeed is a change feed without changes.
 type noFeed struct{}

@@ -55,13 +55,18 @@ func (c *config) newSettings() (*dispatch.Settings, error) {
 		Password: value("requirepass"), Unprotected: value("protected-mode") == no,
 		AllChannels: value("acl-pubsub-default") == "allchannels",
 		MaxClients:  number("maxclients"), MaxValue: int(min(number("proto-max-bulk-len"), proto.MaxBulk)),
+		MaxCommand:    int(min(number("client-query-buffer-limit"), proto.MaxCommand)),
 		IdleTimeout:   time.Duration(number("timeout")) * time.Second,
 		BusyThreshold: atMost(number("busy-reply-threshold"), time.Millisecond),
 		SlowerThan:    atMost(number("slowlog-log-slower-than"), time.Microsecond), SlowLogLength: number("slowlog-max-len"),
 		DenialLogLength: number("acllog-max-len"), Events: command.EventsOf(value(EventsName)), TrackedKeys: number("tracking-table-max-keys"),
 		LatencyThreshold: atMost(number("latency-monitor-threshold"), time.Millisecond),
 		Histograms:       value("latency-tracking") == yes,
-		TotalOutputLimit: clientMemory(value("maxmemory-clients"), value("maxmemory")),
+		TotalOutputLimit: clientMemory(value("maxmemory-clients"), value(MaxmemoryName)),
+	}
+	s.WritableReplicas = value("replica-read-only") == no
+	if number(maxLagName) > 0 { // as in Redis, 0 turns the safeguard off
+		s.MinReplicas = int(number(minReplicasName))
 	}
 	secure := newTLSSettings(value)
 	s.CertificateUser = c.servesTLS && secure.CertificateUser
@@ -84,6 +89,7 @@ type TLSSettings struct {
 	AuthClients        string // "yes", "no" or "optional"
 	CertificateUser    bool   // tls-auth-clients-user is CN
 	Protocols, Ciphers string // as OpenSSL takes them; "": the defaults
+	Ciphersuites       string // likewise, for TLS 1.3
 	SessionCaching     bool
 	SessionTimeout     time.Duration // 0: no limit
 }
@@ -99,7 +105,7 @@ func newTLSSettings(value func(name string) string) TLSSettings {
 		Client: KeyFiles{value("tls-client-cert-file"), value("tls-client-key-file"), value("tls-client-key-file-pass")},
 		CAFile: value("tls-ca-cert-file"), CADir: value("tls-ca-cert-dir"),
 		AuthClients: value("tls-auth-clients"), CertificateUser: value("tls-auth-clients-user") == "CN",
-		Protocols: value("tls-protocols"), Ciphers: value("tls-ciphers"),
+		Protocols: value("tls-protocols"), Ciphers: value("tls-ciphers"), Ciphersuites: value("tls-ciphersuites"),
 		SessionCaching: value("tls-session-caching") == yes, SessionTimeout: atMost(seconds, time.Second),
 	}
 }

@@ -44,6 +44,8 @@ func readSiteChange(args [][]byte) (c sites.Change, err error) {
 			c.Force = true
 		case command.Is(word, "THIS") && valued && c.Kind == ring.AddSite:
 			c.This, rest = string(rest[1]), rest[1:]
+		case command.Is(word, "HOME") && valued && c.Kind == ring.AddSite:
+			c.Home, rest = string(rest[1]), rest[1:]
 		case command.Is(word, "NODES") && valued && c.Kind == ring.AddSite:
 			c.Nodes, err = readSiteNodes(rest[1])
 			rest = rest[1:]

@@ -36,7 +36,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Flags: "loading stale fast", ACL: "admin dangerous",
 				Tips:    "nondeterministic_output",
 				Summary: "Tell when the last backup ended", Cost: spec.Local,
-				Differs: "with --save-to, when that file was written; else the last backup; without --backup-to, the last SAVE",
+				Differs: "with --save-to, when that file was written; else the last backup; without either, the node's start",
 			},
 			Run: a.lastSave,
 		},
@@ -44,8 +44,8 @@ func (a *Admin) Commands() []dispatch.Command {
 			Spec: spec.Spec{
 				Name: "save", Group: "server", Since: "1.0.0", Arity: 1,
 				Flags:   "admin noscript no_async_loading no_multi",
-				Summary: "Sync this node's writes to disk", Cost: spec.Local,
-				Differs: "writes a snapshot only with --save-to, and else syncs the disk of this node alone: the data is on disk already, or within a second with --durability interval",
+				Summary: "Write the cluster's keys to the file of --save-to", Cost: spec.AllKeys,
+				Differs: "refused without --save-to",
 			},
 			Run: a.saveNow,
 		},
@@ -54,7 +54,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Name: "bgsave", Group: "server", Since: "1.0.0", Arity: -1, Flags: "admin noscript no_async_loading",
 				Syntax:  "[SCHEDULE]@3.2.2",
 				Summary: "Start a backup to --backup-to", Cost: spec.Local,
-				Differs: "backs up to --backup-to, and writes the file of --save-to; without those, same as SAVE",
+				Differs: "backs up to --backup-to, and writes the file of --save-to; refused without those; SCHEDULE has no effect",
 			},
 			Run: a.bgSave,
 		},
@@ -62,10 +62,10 @@ func (a *Admin) Commands() []dispatch.Command {
 			Spec: spec.Spec{
 				Name: "bgrewriteaof", Group: "server", Since: "1.0.0", Arity: 1,
 				Flags:   "admin noscript no_async_loading",
-				Summary: "Sync this node's writes to disk", Cost: spec.Local,
-				Differs: "only syncs, and is done when it answers",
+				Summary: "Refused: there is no append-only file", Cost: spec.Local,
+				Differs: "refused: there is no append-only file",
 			},
-			Run: a.bgRewriteAOF,
+			Run: dispatch.Always(errNoAOF),
 		},
 		{
 			Spec: spec.Spec{
@@ -73,7 +73,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Flags:   "admin noscript loading stale no_multi allow_busy",
 				Syntax:  "[NOSAVE | SAVE] [NOW]@7.0.0 [FORCE]@7.0.0 [ABORT]@7.0.0",
 				Summary: "Stop this node cleanly", Cost: spec.Local,
-				Differs: "there is nothing to save or abort; the connection closes only when the node has stopped",
+				Differs: "saves only with SAVE, which needs --save-to; NOSAVE and NOW have no effect; there is nothing to abort; the connection closes only when the node has stopped",
 			},
 			Run: a.shutdown,
 		},
@@ -283,7 +283,7 @@ func (a *Admin) Commands() []dispatch.Command {
 		},
 		{
 			Spec: spec.Spec{
-				Name: "dexplain", Group: "generic", Since: spec.Own, Arity: -2, Flags: "readonly",
+				Name: "dexplain", Group: "generic", Since: spec.Own, Arity: -2, Flags: "readonly", Counterparts: "get hget dump",
 				Syntax:  "key [FIELD field]",
 				Keys:    spec.Keys{spec.Key(1, "RO access")},
 				Summary: "Show a key's owners and what each replica holds", Cost: spec.AllNodes,
@@ -292,7 +292,7 @@ func (a *Admin) Commands() []dispatch.Command {
 		},
 		{
 			Spec: spec.Spec{
-				Name: "dpeek", Group: "generic", Since: spec.Own, Arity: -2, Flags: "readonly",
+				Name: "dpeek", Group: "generic", Since: spec.Own, Arity: -2, Flags: "readonly", Counterparts: "get hget dump",
 				Tips:    "nondeterministic_output",
 				Syntax:  "key [NODE name] [VERSION dot] [CURSOR cursor]",
 				Keys:    spec.Keys{spec.Key(1, "RO access")},
@@ -312,9 +312,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Flags: "loading stale", ACL: "admin dangerous",
 				Summary: "Show the cluster's settings and its members", Cost: spec.AllNodes,
 			},
-			Run: func(c *dispatch.Caller, _ [][]byte) any {
-				return replyOrError(a.opts.Node.Status(c.Context, c.Session.User))
-			},
+			Run: askNodeAsUser(a.opts.Node.Status),
 		},
 		{
 			Spec: spec.Spec{
@@ -338,7 +336,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Flags: "loading stale", ACL: "admin dangerous",
 				Summary: "Show the last backup, the next, and failures", Cost: spec.Local,
 			},
-			Run: askNode(a.opts.Node.Backups),
+			Run: askNodeAsUser(a.opts.Node.Backups),
 		},
 		{
 			Spec: spec.Spec{
@@ -392,7 +390,7 @@ func (a *Admin) Commands() []dispatch.Command {
 		{
 			Spec: spec.Spec{
 				Name: "dcluster|site", Group: "cluster", Since: spec.Own, Arity: -4, Flags: "admin loading stale",
-				Syntax:  "change=(ADD | REMOVE | HOME | SUSPEND | RESUME) name [THIS this] [NODES nodes:int] [DATABASES databases] [FORCE] [PLAN]",
+				Syntax:  "change=(ADD | REMOVE | HOME | SUSPEND | RESUME) name [THIS this] [NODES nodes:int] [HOME home] [DATABASES databases] [FORCE] [PLAN]",
 				Summary: "Add, remove or suspend a site, or make it the home of databases", Cost: spec.AllNodes,
 			},
 			Run: a.dclusterSite,
@@ -568,7 +566,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Flags: "admin noscript loading stale", System: true,
 				Summary: "Aids for testing clients", Cost: spec.Local,
 				Differs: "only from the same machine, and only SLEEP (this connection), OBJECT, ERROR, LOG, " +
-					"PROTOCOL, and without effect SET-ACTIVE-EXPIRE, PAUSE-CRON and CHANGE-REPL-ID",
+					"PROTOCOL, and with no effect SET-ACTIVE-EXPIRE, PAUSE-CRON and CHANGE-REPL-ID",
 			},
 			Run: a.debug,
 		},
@@ -577,7 +575,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Name: "lolwut", Group: "server", Since: "5.0.0", Arity: -1, Flags: "readonly fast",
 				Syntax:  "[VERSION version:int]",
 				Summary: "Draw a picture, and show the version", Cost: spec.Local,
-				Differs: "another picture",
+				Differs: "another picture, on which VERSION has no effect",
 			},
 			Run: lolwut,
 		},

@@ -21,6 +21,11 @@ import "encoding/binary"
 //	u   ns, entries       ack        update them; they have changed after that uptime of the receiver
 //	w                     ack        withdraw them
 //	b   publications                 that the receiver may have missed
+//	K   filter?           running, number   end the connections that the arguments of CLIENT KILL select
+//	P   (ns, all)?        running, ns, all  pause the clients; the answer has what remains of the pause
+//	U                     0                 end the pause
+//
+// K and P without parts only ask. Running is how many commands from before the order have yet to end.
 //
 // Without a message, p and s only count. An entry is three parts: the kind of subscription, its name, and the
 // number of subscribers. An ack is the node's uptime in ns, and its connection to the sender, or 0. A
@@ -46,6 +51,10 @@ const (
 	ChangedSubscriptions Op = 'u'
 	TooManySubscriptions Op = 'w'
 	Missed               Op = 'b'
+
+	KillClients    Op = 'K'
+	PauseClients   Op = 'P'
+	UnpauseClients Op = 'U'
 )
 
 // Peers are the other nodes of the cluster.

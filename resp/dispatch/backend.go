@@ -76,6 +76,8 @@ type Cluster interface {
 	Slots() *topology.SlotTable
 	// RecentSlots is Slots, but cheap enough for every command. It may lag by a moment.
 	RecentSlots() *topology.SlotTable
+	// HasEnded reports whether the process of a member is known to have ended.
+	HasEnded(member string) bool
 	broadcast.Peers
 }
 

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -67,7 +68,7 @@ type Invocation struct {
 // Pipeline returns Keys, set up with the session's protocol, quorums and writer id.
 func (c *Caller) Pipeline() *coordinator.Pipeline {
 	p := &c.Keys
-	p.Proto, p.Quorum = c.Proto, c.Session.Quorum
+	p.Proto, p.Quorum = c.Proto, c.Quorum()
 	switch p.By = 0; {
 	case c.Flushing:
 		p.By = wire.ByFlush
@@ -172,10 +173,7 @@ func (c *Caller) keyspaceAt(ctx context.Context, r int) (all []wire.DBCount, err
 // acknowledged.
 func (c *Caller) SyncedReplicas() int {
 	_, _, w := c.Server.Cluster.Quorum()
-	if c.Session.W > 0 {
-		w = c.Session.W
-	}
-	return max(min(w, c.Server.Cluster.Members())-1, 0)
+	return max(min(cmp.Or(c.Quorum().W, w), c.Server.Cluster.Members())-1, 0)
 }
 
 // NewSpool returns an empty array or set for a reply that may be too large for memory.

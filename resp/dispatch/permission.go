@@ -19,7 +19,14 @@ import (
 // ErrNotInMulti refuses a command that cannot be queued.
 const ErrNotInMulti = command.Fault("ERR Command not allowed inside a transaction")
 
-const errNoAuth = command.Fault("NOAUTH Authentication required.")
+const (
+	errNoAuth     = command.Fault("NOAUTH Authentication required.")
+	errPreloading = command.Fault("LOADING Redis is loading the dataset in memory")
+)
+
+// errStrangerStops refuses a client whom the cluster's users may not admit at all.
+const errStrangerStops = command.Fault("LOADING this node does not know the cluster's users yet, " +
+	"so only a client with a password may stop it. Send it SIGTERM")
 
 // Authorize returns an error unless the client may send a command, whose args fit its arity. It
 // closes the session if the client's login has ended.
@@ -45,6 +52,8 @@ func (c *Caller) Authorize(r *Command, args [][]byte) error {
 		return r.Refused
 	case !ss.Authenticated:
 		return errNoAuth
+	case !ss.Users.State.Learnt() && r.Name == "shutdown" && ss.User.NoPassword():
+		return errStrangerStops
 	case ss.Users.State == login.Unjoined && !servedWhileUnjoined(r):
 		if c.Server.NotJoined != nil {
 			return c.Server.NotJoined()
@@ -52,6 +61,10 @@ func (c *Caller) Authorize(r *Command, args [][]byte) error {
 		return ring.ErrLoading
 	case ss.Users.State == login.Loading && !servedWhileLoading(r):
 		return login.ErrLoading
+	case ss.Users.State.Learnt() && c.Server.IsPreloading != nil && c.Server.IsPreloading():
+		if !servedWhileLoading(r) {
+			return errPreloading
+		}
 	case ss.Users.State.Learnt() && ss.User.Unrestricted():
 		ss.UnrestrictedIn = ss.Users
 		return nil

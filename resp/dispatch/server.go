@@ -43,7 +43,8 @@ type Server struct {
 	// CountScripts returns how many scripts this node has compiled, and how many functions and libraries there are.
 	CountScripts func() (cached, functions, libraries int)
 
-	NotJoined func() error // says what the node waits for; nil: ring.ErrLoading does
+	NotJoined    func() error // says what the node waits for; nil: ring.ErrLoading does
+	IsPreloading func() bool  // whether the node still loads its first data; nil: it never does
 
 	// Configuration.
 	Table           *Table
@@ -84,6 +85,9 @@ func (s *Server) AnnouncedVersion() string {
 	}
 	return RedisVersion
 }
+
+// AllOthers returns the names of the other members, in all sites.
+func (s *Server) AllOthers() []string { return append(s.Cluster.Others(), s.Cluster.InOtherSites()...) }
 
 // SettingsChanged applies settings that an administrator has changed.
 func (s *Server) SettingsChanged() {

@@ -13,14 +13,18 @@ import (
 // Settings are what an administrator may change while the server runs. A Settings value is
 // immutable: a change replaces it as a whole.
 type Settings struct {
-	Password string // requirepass: this node's own for the default user; "": none
+	Password string // requirepass: as this node was last given it, which the cluster may have replaced; "": none
 	// Unprotected serves clients from beyond loopback although the default user needs no password.
 	Unprotected bool
 	AllChannels bool // acl-pubsub-default: new users and selectors get all channels
 
 	MaxClients  int64         // connected at a time
 	MaxValue    int           // bytes of an argument; at most 512 MiB
+	MaxCommand  int           // bytes of a command; 0: 512 MiB, which is also the most
 	IdleTimeout time.Duration // how long a client may be silent; 0: for ever
+
+	WritableReplicas bool // replica-read-only is no: the replica ports take writes
+	MinReplicas      int  // min-replicas-to-write: the copies that a write needs besides the first
 
 	SubscriberLimit  output.Limit // of each subscriber's output queue
 	NormalLimit      output.Limit // of each other client's

@@ -65,9 +65,25 @@ type Rename struct {
 // whereas any other unknown name is a typo that would leave a command open.
 var onlyInRedis = []string{"failover", "pfdebug", "pfselftest", "psync"}
 
-// Rename changes the name under which clients and their scripts know a command, with all its
-// subcommands. It must be called before the table is in use.
-func (t *Table) Rename(rename Rename) error {
+// Rename changes the names under which clients and their scripts know commands, with all their
+// subcommands. One of our own commands is disabled with any of its counterparts, unless it is renamed
+// itself. Rename must be called once, before the table is in use.
+func (t *Table) Rename(renames ...Rename) error {
+	for _, rename := range renames {
+		if err := t.applyRename(rename); err != nil {
+			return err
+		}
+	}
+	isRenamed := func(name string) bool { return t.byName[name] != nil && t.byName[name].renamed }
+	for _, r := range t.all {
+		if !r.renamed && slices.ContainsFunc(strings.Fields(r.Counterparts), isRenamed) {
+			t.setClientName(r, "")
+		}
+	}
+	return nil
+}
+
+func (t *Table) applyRename(rename Rename) error {
 	r, to := t.Find([][]byte{[]byte(rename.From)}), string(command.AppendLower(nil, []byte(rename.To)))
 	switch {
 	case r == nil && slices.Contains(onlyInRedis, strings.ToLower(rename.From)):
@@ -79,6 +95,12 @@ func (t *Table) Rename(rename Rename) error {
 	case t.byClientName[to] != nil && t.byClientName[to] != r:
 		return fmt.Errorf("rename-command %s: another command has the new name", rename.From)
 	}
+	t.setClientName(r, to)
+	return nil
+}
+
+// setClientName renames a command, or disables it if to is empty.
+func (t *Table) setClientName(r *Command, to string) {
 	for _, row := range withSubcommands(r) {
 		maps.DeleteFunc(t.byClientName, func(_ string, other *Command) bool { return other == row })
 		row.Disabled, row.renamed = to == "", true
@@ -87,7 +109,17 @@ func (t *Table) Rename(rename Rename) error {
 		}
 	}
 	t.Rows = slices.DeleteFunc(t.Rows, func(row *Command) bool { return row.Disabled })
-	return nil
+}
+
+// Renamed returns the own names, in upper case and sorted, of the commands that are renamed or disabled.
+func (t *Table) Renamed() (names []string) {
+	for _, row := range t.byName {
+		if row.renamed && !strings.Contains(row.Name, "|") {
+			names = append(names, strings.ToUpper(row.Name))
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // Find returns the row of a client's command or subcommand, nil if there is none.

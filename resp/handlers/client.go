@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/resp/broadcast"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/resp/topology"
@@ -55,7 +56,7 @@ func clientSetInfo(c *dispatch.Caller, args [][]byte) any {
 	return command.Fault(fmt.Sprintf("ERR Unrecognized option '%s'", command.Quote(args[2])))
 }
 
-// clientNoEvict only stores the flag for CLIENT LIST: no client is ever evicted.
+// clientNoEvict exempts the client from maxmemory-clients.
 func clientNoEvict(c *dispatch.Caller, args [][]byte) any {
 	return onOff(c, args[2], &c.Session.NoEvict)
 }
@@ -102,18 +103,17 @@ func clientPause(c *dispatch.Caller, args [][]byte) any {
 	case ms < 0:
 		return errNegative
 	}
-	err = c.SetRevertibly(args, func() (revert func(), err error) {
-		c.Server.Pause.Begin(time.Now(), time.Duration(min(ms, session.MaxPause.Milliseconds()))*time.Millisecond, all)
-		return c.Server.Pause.End, nil
-	})
-	if err != nil {
+	if err := pauseCluster(c, args, time.Duration(min(ms, session.MaxPause.Milliseconds()))*time.Millisecond, all); err != nil {
 		return err
 	}
 	return proto.OK
 }
 
-func clientUnpause(c *dispatch.Caller, _ [][]byte) any {
+func clientUnpause(c *dispatch.Caller, args [][]byte) any {
 	c.Server.Pause.End()
+	if _, err := finishAtOthers(c, args, broadcast.Message(broadcast.UnpauseClients)); err != nil {
+		return err
+	}
 	return proto.OK
 }
 

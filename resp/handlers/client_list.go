@@ -6,7 +6,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
-	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/session"
@@ -98,20 +97,34 @@ func hasType(cl *session.Client, typ string) bool {
 	return typ == typeNormal
 }
 
-// clientKill ends connections of this node: the one from an address, or all that match
-// every filter.
+// clientKill ends connections: the one from an address, or all that match every filter.
 func clientKill(c *dispatch.Caller, args [][]byte) any {
-	if len(args) == 3 {
-		if killClients(c, &killFilter{addr: args[2], me: true}) == 0 {
-			return errNoClient
-		}
-		return proto.OK
+	filter, isOldForm := args[2:], len(args) == 3
+	if isOldForm {
+		filter = [][]byte{[]byte("ADDR"), args[2], []byte("SKIPME"), []byte("NO")}
 	}
 	var f killFilter
-	if err := f.parse(args[2:], c.Server.Logins.Users()); err != nil {
+	users := c.Server.Logins.Users()
+	if err := f.parse(filter, func(name string) bool { return users.Lookup(name) != nil }); err != nil {
 		return err
 	}
-	return killClients(c, &f)
+	killed := f.kill(c.Server, c.Session)
+	defer c.Server.Clients.AwaitKilled(c.Session.Client)
+	// Each node counts its own IDs, and an address names one connection.
+	if staysLocal := f.id != 0 || f.addr != nil && killed > 0; !staysLocal {
+		elsewhere, err := killAtOthers(c, args, filter)
+		if err != nil {
+			return err
+		}
+		killed += elsewhere
+	}
+	switch {
+	case !isOldForm:
+		return killed
+	case killed == 0:
+		return errNoClient
+	}
+	return proto.OK
 }
 
 // killFilter selects the connections that CLIENT KILL ends.
@@ -123,7 +136,7 @@ type killFilter struct {
 	me          bool   // the client's own connection too
 }
 
-func (f *killFilter) parse(args [][]byte, users *acl.Users) (err error) {
+func (f *killFilter) parse(args [][]byte, isUser func(name string) bool) (err error) {
 	for ; len(args) > 0; args = args[2:] {
 		if len(args) < 2 {
 			return command.ErrSyntax
@@ -149,7 +162,7 @@ func (f *killFilter) parse(args [][]byte, users *acl.Users) (err error) {
 		case command.Is(args[0], "LADDR"):
 			f.local = value
 		case command.Is(args[0], "USER"):
-			if f.user = string(value); users.Lookup(f.user) == nil {
+			if f.user = string(value); !isUser(f.user) {
 				return command.Fault(fmt.Sprintf("ERR No such user '%s'", command.Quote(value)))
 			}
 		case command.Is(args[0], "SKIPME") && (command.Is(value, "YES") || command.Is(value, "NO")):
@@ -171,23 +184,22 @@ func (f *killFilter) matches(cl *session.Client, now int64) bool {
 		(f.local == nil || string(f.local) == cl.LocalAddr)
 }
 
-// killClients ends the connections that match the filter, waits for their running commands, and returns
-// how many. The client's own connection ends only after the reply.
-func killClients(c *dispatch.Caller, f *killFilter) (n int64) {
-	now := c.Server.Now().UnixMilli()
-	for _, cl := range c.Server.Clients.All() {
+// kill ends the connections of this node that match the filter, and returns how many. The killer's own
+// connection ends only after the reply. The killer is nil if it is another node's client.
+func (f *killFilter) kill(s *dispatch.Server, killer *session.Session) (n int64) {
+	now := s.Now().UnixMilli()
+	for _, cl := range s.Clients.All() {
 		switch {
 		case !f.matches(cl, now):
 			continue
-		case cl != c.Session.Client:
-			c.Server.Clients.Kill(cl)
+		case killer == nil || cl != killer.Client:
+			s.Clients.Kill(cl)
 		case !f.me:
 			continue
 		default:
-			c.Session.Closed = true
+			killer.Closed = true
 		}
 		n++
 	}
-	c.Server.Clients.AwaitKilled(c.Session.Client)
 	return n
 }

@@ -85,33 +85,30 @@ func clusterSlots(c *dispatch.Caller, t *topology.SlotTable) any {
 	return all
 }
 
-// clusterShards answers a shard for every node whose address is known.
+// clusterShards answers a shard for every node whose address is known, with the slots that CLUSTER SLOTS
+// gives it. A node that is down leads no slots, and is left out: clients dial the master of every shard.
 func clusterShards(c *dispatch.Caller, t *topology.SlotTable) any {
 	var shards []any
 	for i, n := range t.Nodes {
-		if n.Host == "" {
+		if n.Host == "" || !n.Up {
 			continue
 		}
 		var led []any
-		for _, r := range t.Served(i) {
+		for _, r := range t.Led(i) {
 			led = append(led, int(r.Lo), int(r.Hi))
 		}
 		replicas := shownReplicas(c, t, i)
 		offset := topology.ReplicationOffset(len(replicas) > 0)
-		nodes := []any{shardNode(&n.Endpoint, "master", offset, n.Up)}
+		nodes := []any{shardNode(&n.Endpoint, "master", offset)}
 		for _, r := range replicas {
-			nodes = append(nodes, shardNode(r.Endpoint, "replica", offset, true))
+			nodes = append(nodes, shardNode(r.Endpoint, "replica", offset))
 		}
 		shards = append(shards, proto.Map{"slots", led, "nodes", nodes})
 	}
 	return shards
 }
 
-func shardNode(e *topology.Endpoint, role string, offset int, up bool) proto.Map {
-	health := "online"
-	if !up {
-		health = "fail"
-	}
+func shardNode(e *topology.Endpoint, role string, offset int) proto.Map {
 	node := proto.Map{"id", e.ID}
 	if e.PlainPort != 0 {
 		node = append(node, "port", e.PlainPort)
@@ -119,7 +116,7 @@ func shardNode(e *topology.Endpoint, role string, offset int, up bool) proto.Map
 	if e.TLSPort != 0 {
 		node = append(node, "tls-port", e.TLSPort)
 	}
-	return append(node, "ip", e.Host, "endpoint", e.Host, "role", role, "replication-offset", offset, "health", health)
+	return append(node, "ip", e.Host, "endpoint", e.Host, "role", role, "replication-offset", offset, "health", "online")
 }
 
 // clusterNodes answers a line for every master and every replica.

@@ -61,7 +61,7 @@ func deleteAll(c *dispatch.Caller, dbs wire.DBs, in []ring.Range) error {
 	defer stop()
 	var aborted, inOneSite error
 	defer func(was bool) { c.Session.TwoSites = was }(c.Session.TwoSites)
-	err = c.Server.Backend.Sweep(ctx, c.Session.Quorum, dbs, in, func(cells []wire.KeyedCell) error {
+	err = c.Server.Backend.Sweep(ctx, c.Quorum(), dbs, in, func(cells []wire.KeyedCell) error {
 		err := deleteCells(c, cells)
 		if txn.IsAbort(err) { // the sweep would retry the page, while the script still holds its locks
 			aborted = err

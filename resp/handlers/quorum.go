@@ -64,7 +64,7 @@ func (o Options) waitAOF(c *dispatch.Caller, args [][]byte) any {
 func dquorum(c *dispatch.Caller, args [][]byte) any {
 	if len(args) == 1 {
 		n, r, w := c.Server.Cluster.Quorum()
-		reply := proto.Map{"R", cmp.Or(c.Session.R, r), "W", cmp.Or(c.Session.W, w), "N", n}
+		reply := proto.Map{"R", cmp.Or(c.Session.R, r), "W", cmp.Or(c.Quorum().W, w), "N", n}
 		if c.Session.TwoSites {
 			reply = append(reply, "SITES", 2)
 		} else if c.Server.Cluster.SiteRing().HasOtherSites() {

@@ -252,7 +252,7 @@ func slotCommands() []dispatch.Command {
 				Name: "cluster|shards", Group: "cluster", Since: "7.0.0", Arity: 2, Flags: "stale",
 				Tips:    "nondeterministic_output",
 				Summary: "List slots and nodes by shard", Cost: spec.Local,
-				Differs: "every node is a master, and at other ports a replica",
+				Differs: "every node that is up is a master, and at other ports a replica",
 			},
 			Run: showingSlots(clusterShards),
 		},

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"net"
@@ -14,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 // MIGRATE is a transaction: while keys are in transit, their slots are locked, and writers
@@ -221,7 +223,7 @@ func (m *migration) moveKeys(keys [][]byte, locked bool) (err error) {
 	var reads [][][]byte
 	var slots []uint16
 	for _, k := range keys {
-		for _, name := range []string{command.Watch, "dump", "pttl"} {
+		for _, name := range []string{command.Watch, m.dumpCommand(), "pttl"} {
 			reads = append(reads, [][]byte{[]byte(name), k})
 		}
 		slots = append(slots, ring.Slot(k))
@@ -258,7 +260,7 @@ func (m *migration) sendKeys(keys [][]byte, values []command.Reply) (deletes [][
 	if m.broken != nil {
 		return nil
 	}
-	var sent, states [][]byte
+	var transfers []transfer
 	for i, k := range keys {
 		state, value, ttl := values[3*i].Bytes(), &values[3*i+1], values[3*i+2].Int()
 		if value.IsNull() || ttl == -2 { // it has expired
@@ -267,26 +269,50 @@ func (m *migration) sendKeys(keys [][]byte, values []command.Reply) (deletes [][
 			}
 			continue
 		}
-		restore := [][]byte{[]byte("RESTORE"), k, strconv.AppendInt(nil, max(ttl, 0), 10), value.Bytes()}
-		if m.replaces || m.onTarget[string(k)] { // the transaction may be retried
+		transfers = append(transfers, transfer{key: k, state: state, payload: value.Bytes(), ttl: max(ttl, 0)})
+	}
+	for _, t := range m.restoreAll(transfers) {
+		m.onTarget[string(t.key)] = true
+		if !m.inScript { // a script cannot resend: a SET that it has not seen is ordered after it
+			deletes = append(deletes, [][]byte{[]byte(command.Unchanged), t.key, t.state})
+		}
+		deletes = append(deletes, [][]byte{[]byte("del"), t.key})
+	}
+	return deletes
+}
+
+// transfer is a key on its way to the target.
+type transfer struct {
+	key, state, payload []byte
+	ttl                 int64 // ms; 0: none
+}
+
+// restoreAll sends keys, and returns those that the target has accepted. If it cannot hold siblings, it gets the keys
+// that need no merge a second time.
+func (m *migration) restoreAll(transfers []transfer) (accepted []transfer) {
+	for _, t := range transfers {
+		restore := [][]byte{[]byte("RESTORE"), t.key, strconv.AppendInt(nil, t.ttl, 10), t.payload}
+		if m.replaces || m.onTarget[string(t.key)] { // the transaction may be retried
 			restore = append(restore, []byte("REPLACE"))
 		}
 		m.target.queueCommand(restore...)
-		sent, states = append(sent, k), append(states, state)
 	}
-	refused, err := m.target.send(m.c.Keys.Txn() != nil)
-	m.broken = err
-	for i, r := range refused {
-		switch {
-		case r == nil:
-			m.onTarget[string(sent[i])] = true
-			if !m.inScript { // a script cannot resend: a SET that it has not seen is ordered after it
-				deletes = append(deletes, [][]byte{[]byte(command.Unchanged), sent[i], states[i]})
+	var refusals []error
+	refusals, m.broken = m.target.send(m.c.Keys.Txn() != nil)
+	var again []transfer
+	for i, err := range refusals {
+		t := transfers[i]
+		if err == nil {
+			accepted = append(accepted, t)
+		} else if rdb.HoldsSiblings(t.payload) && isUnknownPayload(err) {
+			if t.payload, err = withoutSiblings(t.key, t.payload); err == nil {
+				again = append(again, t)
 			}
-			deletes = append(deletes, [][]byte{[]byte("del"), sent[i]})
-		case m.refused == nil:
-			m.refused = r
 		}
+		m.refused = cmp.Or(m.refused, err)
 	}
-	return deletes
+	if len(again) > 0 && m.broken == nil {
+		accepted = append(accepted, m.restoreAll(again)...)
+	}
+	return accepted
 }

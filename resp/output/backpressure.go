@@ -42,6 +42,9 @@ const (
 	// stallTimeout is how long a client may read nothing while its commands wait or its
 	// connection is to end.
 	stallTimeout = time.Minute
+	// transferStallTimeout takes its place while the client gets a backup, which it may be
+	// passing on to an S3 server that has an outage.
+	transferStallTimeout = 5 * time.Minute
 	// pollInterval is how often a waiting connection checks whether other clients have freed
 	// memory.
 	pollInterval = 100 * time.Millisecond
@@ -91,8 +94,11 @@ func (o *Outbox) enforceLimits(pushed bool) (over int, limit string) {
 // lock is held.
 func (o *Outbox) overFairShare() bool {
 	free := o.opts.Limits().Total - o.opts.Counters.Unread.Load()
-	return o.mu.waiting > minShare && int64(o.mu.waiting)/shareOfFree > free // free may be near MaxInt64
+	return o.mu.waiting > minShare && !o.exempt.Load() && int64(o.mu.waiting)/shareOfFree > free // free may be near MaxInt64
 }
+
+// ExemptFromTotal is CLIENT NO-EVICT: only the client's own limit then bounds its queue.
+func (o *Outbox) ExemptFromTotal(exempt bool) { o.exempt.Store(exempt) }
 
 // HasRoom reports whether the queue is well below its limits, for a sender whose pushes can wait. Any goroutine may call it.
 func (o *Outbox) HasRoom() bool {
@@ -105,7 +111,7 @@ func (o *Outbox) HasRoom() bool {
 
 // awaitCapacity waits until more replies to the client's own commands may be queued.
 func (o *Outbox) awaitCapacity() {
-	o.await(func() bool {
+	o.await(stallTimeout, func() bool {
 		if o.mu.held && !o.mu.writing { // only ReleasePushes can shorten the queue now
 			return true
 		}
@@ -116,8 +122,8 @@ func (o *Outbox) awaitCapacity() {
 }
 
 // await waits until done returns true or the outbox is broken. It evicts a client that reads
-// nothing for stallTimeout meanwhile. done is called with the lock held.
-func (o *Outbox) await(done func() bool) {
+// nothing for timeout meanwhile. done is called with the lock held.
+func (o *Outbox) await(timeout time.Duration, done func() bool) {
 	read, since := -1, time.Now()
 	for {
 		o.mu.Lock()
@@ -128,7 +134,7 @@ func (o *Outbox) await(done func() bool) {
 		}
 		if n := taken - unacknowledged(o.socket); n != read {
 			read, since = n, time.Now()
-		} else if time.Since(since) >= stallTimeout {
+		} else if time.Since(since) >= timeout {
 			o.evicted(waiting, totalLimitName)
 			return
 		}

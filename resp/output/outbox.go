@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command/proto"
@@ -41,6 +42,7 @@ type Outbox struct {
 	direct  func([]byte) (int, error)       // writes to the client's socket without waiting
 	wrote   chan struct{}                   // tells the connection's goroutine that the queue has become shorter
 	writer  sync.WaitGroup                  // the goroutine that writes the queue, if there is one
+	exempt  atomic.Bool                     // see ExemptFromTotal
 	mu      struct {
 		sync.Mutex
 		protocol int
@@ -274,11 +276,15 @@ func (o *Outbox) Abandon() {
 // Drain refuses further pushes, and waits until everything is sent or the client is evicted.
 func (o *Outbox) Drain() {
 	o.EndPushes()
-	o.AwaitSent()
+	o.await(stallTimeout, o.isIdle)
 }
 
 // AwaitSent waits until everything is sent, except pushes that are held, or the client is evicted.
-func (o *Outbox) AwaitSent() { o.await(func() bool { return !o.mu.writing }) }
+// It is for the pieces of a backup.
+func (o *Outbox) AwaitSent() { o.await(transferStallTimeout, o.isIdle) }
+
+// isIdle reports whether nothing is being written. The lock is held.
+func (o *Outbox) isIdle() bool { return !o.mu.writing }
 
 // AllSent reports whether the kernel has taken everything so far, without an error.
 func (o *Outbox) AllSent() bool {

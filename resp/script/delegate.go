@@ -73,12 +73,12 @@ func (s *Runner) newRequest(c *dispatch.Caller, jobs []*Job, o *txn.Options) *de
 	if s.Delegate.Manager == nil || o.MergeBytes == 0 || needsOwnNode(c) || ss.View == topology.ClusterView {
 		return nil
 	}
-	hot := s.Delegate.Manager.NewDelegated(jobs[0].slots, ss.Quorum)
+	hot := s.Delegate.Manager.NewDelegated(jobs[0].slots, c.Quorum())
 	if hot == nil {
 		return nil
 	}
 	req, size := &delegate.Request{
-		User: ss.User.Name(), UserDigest: ss.User.Digest(), Addr: ss.Addr, DB: ss.DB, Proto: uint8(c.Proto), Quorum: ss.Quorum,
+		User: ss.User.Name(), UserDigest: ss.User.Digest(), Addr: ss.Addr, DB: ss.DB, Proto: uint8(c.Proto), Quorum: c.Quorum(),
 		Hot: hot, Libraries: librariesOf(jobs),
 	}, 0
 	for _, j := range jobs {

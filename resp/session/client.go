@@ -40,6 +40,7 @@ type Client struct {
 	LastCommand atomic.Pointer[string]        // its name
 	Blocked     atomic.Pointer[Wakeup]        // while the client waits for a key
 	Paused      atomic.Bool                   // while CLIENT PAUSE holds its next command back
+	Writing     atomic.Bool                   // while a command that may write has begun, and not ended: see [Pause]
 	Queued      atomic.Int64                  // 1 + the commands queued since MULTI; 0: no MULTI
 	Watched     atomic.Pointer[[]txn.Watched] // nil: no WATCH. The elements never change
 	input       atomic.Uint64                 // see SetInput

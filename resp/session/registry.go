@@ -61,6 +61,35 @@ func (r *Registry) AwaitKilled(waiter *Client) {
 	}
 }
 
+// Dying returns how many killed clients AwaitKilled would wait for.
+func (r *Registry) Dying() (n int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for c, at := range r.killed {
+		if c.Epoch.Load()%2 == 1 && time.Since(at) < MaxKillWait {
+			n++
+		}
+	}
+	return n
+}
+
+// Writing returns how many clients, killed ones too, are in the middle of a write.
+func (r *Registry) Writing() (n int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, c := range r.byID {
+		if c.Writing.Load() {
+			n++
+		}
+	}
+	for c := range r.killed {
+		if c.Writing.Load() {
+			n++
+		}
+	}
+	return n
+}
+
 // Get returns a connection, nil if there is none with the id.
 func (r *Registry) Get(id int64) *Client {
 	r.mu.Lock()

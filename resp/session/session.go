@@ -85,7 +85,10 @@ func New(c *Client, opts *output.Options, log *slog.Logger) *Session {
 }
 
 // PublishProfile shows the session's profile to other connections.
-func (s *Session) PublishProfile() { s.publish(s.Profile) }
+func (s *Session) PublishProfile() {
+	s.publish(s.Profile)
+	s.Out.ExemptFromTotal(s.NoEvict)
+}
 
 // SelectDB selects the database of the client's next commands.
 func (s *Session) SelectDB(db uint8) {

@@ -101,9 +101,8 @@ func (t *SlotTable) DegradedSlots() (n int) {
 	return n
 }
 
-// Served returns the slots that CLUSTER NODES and CLUSTER SHARDS show for a node. A slot
-// without a read quorum is shown at an owner that is down instead of its leader, so that health
-// checks notice.
+// Served returns the slots that CLUSTER NODES shows for a node. A slot without a read quorum is
+// shown at an owner that is down instead of its leader, so that health checks notice.
 func (t *SlotTable) Served(node int) (out []ring.Range) {
 	for _, r := range t.Ranges {
 		if r.Lost == &t.Nodes[node] || r.Lost == nil && r.Leader == node {

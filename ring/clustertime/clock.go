@@ -1,6 +1,7 @@
 package clustertime
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -26,10 +27,9 @@ const (
 // Clock is a node's cluster time. It runs on the monotonic clock, and only Compare and CatchUp set it: so a step
 // of the node's own clock has no effect unless a majority agrees. It may be used concurrently.
 type Clock struct {
-	own       func() time.Time
-	began     time.Time // the epoch of the monotonic clock
-	applied   atomic.Pointer[correction]
-	confirmed atomic.Bool
+	own     func() time.Time
+	began   time.Time // the epoch of the monotonic clock
+	applied atomic.Pointer[correction]
 
 	mu     sync.Mutex
 	others map[string]sample
@@ -48,7 +48,11 @@ type correction struct {
 	own      time.Time
 	since    time.Duration // when it was read, on the monotonic clock
 	from, to time.Duration // the offset then, and once it has been slewed
+	lead     time.Duration // of the corrected time over that which a majority has reached; 0 once it is confirmed
 }
+
+// unknownLead is the lead of a clock that no majority has answered.
+const unknownLead = time.Duration(math.MaxInt64)
 
 // New returns a clock without a correction.
 func New(own func() time.Time) *Clock {
@@ -62,7 +66,7 @@ func New(own func() time.Time) *Clock {
 // by which times are compared and subtracted: a correction would shift that too.
 func (c *Clock) readOwn() *correction {
 	for {
-		k := &correction{since: c.Monotonic(), own: c.own().Round(0)}
+		k := &correction{since: c.Monotonic(), own: c.own().Round(0), lead: unknownLead}
 		if c.Monotonic()-k.since < time.Millisecond {
 			return k
 		}
@@ -81,8 +85,17 @@ func (c *Clock) offsetOf(t time.Time) time.Duration {
 }
 
 // Now returns cluster time.
-func (c *Clock) Now() time.Time {
-	k, steady := c.applied.Load(), c.Monotonic()
+func (c *Clock) Now() time.Time { return c.applied.Load().timeAt(c.Monotonic()) }
+
+// Confirmed returns the latest time that a majority's clocks are known to have reached. That is Now once
+// the clock is confirmed, and a time before all expiries while no majority answers.
+func (c *Clock) Confirmed() time.Time {
+	k := c.applied.Load()
+	return k.timeAt(c.Monotonic()).Add(-k.lead)
+}
+
+// timeAt returns cluster time at a monotonic time.
+func (k *correction) timeAt(steady time.Duration) time.Time {
 	return k.own.Add(steady - k.since + k.at(steady))
 }
 
@@ -95,7 +108,7 @@ func (c *Clock) CatchUp(reached time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k, steady := c.applied.Load(), c.Monotonic()
-	next := &correction{own: k.own.Add(steady - k.since), since: steady, from: k.at(steady), to: k.to}
+	next := &correction{own: k.own.Add(steady - k.since), since: steady, from: k.at(steady), to: k.to, lead: k.lead}
 	for _, s := range c.others {
 		if lead := s.offset - k.base(); lead-k.to < Slack {
 			next.from = max(next.from, min(lead+s.margin, reached.Sub(next.own)))
@@ -106,7 +119,7 @@ func (c *Clock) CatchUp(reached time.Time) {
 
 // IsConfirmed reports whether a majority's clocks have reached this node's time since it started. Until
 // then, what seems to have expired may still be alive.
-func (c *Clock) IsConfirmed() bool { return c.confirmed.Load() }
+func (c *Clock) IsConfirmed() bool { return c.applied.Load().lead == 0 }
 
 // base returns the own clock's offset from the monotonic one.
 func (k *correction) base() time.Duration { return time.Duration(k.own.UnixNano()) - k.since }
@@ -203,10 +216,13 @@ func (c *Clock) Compare(others []string, inSite int) (v Verdict) {
 	if !c.IsConfirmed() {
 		next.from = next.to // the time so far was a guess, so there is nothing to slew from
 	}
-	c.applied.Store(next)
-	if reached, _, ok := medians(fresh, inSite); ok && next.to < reached+Slack {
-		c.confirmed.Store(true)
+	switch reached, _, ok := medians(fresh, inSite); {
+	case c.IsConfirmed(), ok && next.to < reached+Slack:
+		next.lead = 0
+	case ok:
+		next.lead = next.to - reached
 	}
+	c.applied.Store(next)
 	v.Offset = -next.to
 	return v
 }

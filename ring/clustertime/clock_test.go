@@ -229,3 +229,25 @@ func TestCatchUp(t *testing.T) {
 		}
 	})
 }
+
+// The confirmed time is the latest that a majority has reached, even if no majority agrees on the time.
+func TestConfirmedTime(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		hours := rapid.SliceOfN(rapid.IntRange(-3, 3), 1, 5).Draw(t, "hours")
+		rapid.SyncTest(t, func(t *rapid.T) {
+			var ahead []time.Duration
+			for _, h := range hours {
+				ahead = append(ahead, time.Duration(h)*time.Hour)
+			}
+			c := newCluster(ahead)
+			if got := c.clocks[0].Confirmed(); got.UnixMilli() > 0 {
+				t.Fatalf("%v is confirmed before any comparison", got)
+			}
+			c.compare(0, 0)
+			reached := time.Now().Add(slices.Sorted(slices.Values(ahead))[(len(ahead)-1)/2])
+			if got := c.clocks[0].Confirmed(); got.Sub(reached).Abs() >= Slack {
+				t.Fatalf("%v is confirmed, and a majority has reached %v", got, reached)
+			}
+		})
+	})
+}

@@ -39,6 +39,7 @@ type delegate struct {
 	self       Meta
 	encoded    []byte
 	candidate  uint64 // the cluster that this node is about to join, while self has none
+	member     Meta   // a live one of that cluster
 	foreign    map[uint64]ForeignCluster
 	newcomers  map[string]newcomer
 	joinErrors map[string]error // why this node cannot join, by the address of the other node
@@ -69,7 +70,14 @@ func (d *delegate) clusterID() uint64 {
 func (d *delegate) forgetCandidate() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.candidate = 0
+	d.candidate, d.member = 0, Meta{}
+}
+
+// lastMember returns a live member of the cluster that this node is about to join.
+func (d *delegate) lastMember() (Meta, bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.member, d.member.Cluster != 0
 }
 
 // takeJoinErrors returns, and forgets, the errors that have kept this node from joining, by the
@@ -217,9 +225,10 @@ func (d *delegate) NotifyMerge(peers []*memberlist.Node) error {
 		case err != nil:
 			return fmt.Errorf("%s: %w", p.Name, err)
 		case m.Cluster == 0:
-			if d.self.Cluster != 0 {
-				d.recordNewcomer(m)
-			} else if m.Actor != d.self.Actor {
+			if m.Actor != d.self.Actor {
+				d.recordNewcomer(m, p.Address())
+			}
+			if d.self.Cluster == 0 && m.Actor != d.self.Actor {
 				d.addJoinError(p, &newcomerError{Name: m.Name, Addr: p.Address(), sameName: m.Name == d.self.Name})
 			}
 			return fmt.Errorf("%s: %w", p.Name, errJoining)
@@ -241,6 +250,9 @@ func (d *delegate) NotifyMerge(peers []*memberlist.Node) error {
 		if d.self.Cluster == 0 && p.Name == d.self.Name && m.Actor != d.self.Actor && p.Address() != d.listen {
 			d.addJoinError(p, &NameTakenError{Name: p.Name, Actor: m.Actor, Addr: p.Address()})
 			return fmt.Errorf("%w: by the node at %s", errNameInUse, p.Address())
+		}
+		if d.self.Cluster == 0 && p.Name != d.self.Name && p.State == memberlist.StateAlive {
+			d.member = m
 		}
 	}
 	d.candidate = ours

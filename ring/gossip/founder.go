@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -52,8 +53,8 @@ type initRequest struct {
 	done chan error
 }
 
-// Init founds the cluster, together with the nodes that --join lists. If there is a cluster
-// already, this node joins it. Init returns nil once this node is a member. It can be
+// Init founds the cluster, with all new nodes of this node's site that answer as its first members. If
+// there is a cluster already, this node joins it. Init returns nil once this node is a member. It can be
 // repeated at any time, also on other nodes at the same time. It fails with a
 // *NoMajorityError or *FirstNodesError if too few nodes can be asked, and with [ErrNotRunning].
 func (g *Gossip) Init(ctx context.Context) error {
@@ -159,14 +160,54 @@ func (f *founder) newRequest() vote {
 	return vote{kind: votePromise, from: f.listen, name: f.g.opts.Self.Name, firstNodes: f.g.opts.FirstNodes}
 }
 
-// findAcceptors returns a poll of the nodes that vote, and the members of the first ring: the
-// first nodes, if there are any; otherwise all seeds, and no members.
+// findAcceptors returns a poll of the nodes that vote, and the members of the first ring. Both are the
+// first nodes, if there are any. Otherwise all seeds vote, and the members are the new nodes that answer.
 func (f *founder) findAcceptors(ctx context.Context, above *paxos.Ballot) (*poll, []ring.Member, error) {
 	if len(f.g.opts.FirstNodes) == 0 {
-		return f.pollSeeds(ctx), nil, nil
+		seeds := f.pollSeeds(ctx)
+		members, err := f.findNewNodes(ctx, seeds)
+		return seeds, members, err
 	}
 	found, err := f.findFirstNodes(ctx, above)
 	return newUnanimousPoll(found), asMembers(found), err
+}
+
+// findNewNodes asks the seeds, and the nodes whose seed this one is, whether they can be first members.
+// A founder that began alone would acknowledge writes from its one disk until the others had taken their
+// slots over. It notes in seeds which of those are silent, and fails with a *memberError.
+func (f *founder) findNewNodes(ctx context.Context, seeds *poll) (_ []ring.Member, err error) {
+	if f.g.opts.HasStaleData {
+		return nil, nil // it keeps its data only in the slots that it owns alone
+	}
+	p := newPoll([]string{f.listen}) // the node that the operator has asked is the first member
+	for _, addr := range slices.Concat(seeds.addrs, f.g.delegate.Load().newcomerAddrs()) {
+		p.add(addr)
+	}
+	maps.Copy(p.silent, seeds.silent)
+	q := f.newRequest() // the zero ballot changes no acceptor
+	if q.event, err = f.g.opts.foundingEvent(); err != nil {
+		return nil, err
+	}
+	f.askAll(ctx, p, q)
+	for _, addr := range seeds.addrs {
+		if why := p.silent[addr]; why != nil {
+			seeds.silent[addr] = why
+		}
+	}
+	return asMembers(p.newNodes()), p.checkNoMember()
+}
+
+// newNodes returns the answers of the nodes that can be first members, in the order of the poll. Of
+// several with one name, the first counts.
+func (p *poll) newNodes() (found []vote) {
+	for _, addr := range p.addrs {
+		a := p.answers[addr]
+		isTaken := slices.ContainsFunc(found, func(earlier vote) bool { return earlier.name == a.name })
+		if a.weight > 0 && len(a.firstNodes) == 0 && !isTaken {
+			found = append(found, a)
+		}
+	}
+	return found
 }
 
 // runBallot runs both Paxos phases once. If it is refused, above is set to the ballot that the
@@ -202,7 +243,7 @@ func (f *founder) runBallot(ctx context.Context, above *paxos.Ballot) error {
 	if err := f.runPhase(ctx, p.nextPhase(), q, above); err != nil {
 		return err
 	}
-	if q.author != f.g.opts.Self.Actor && len(members) == 0 {
+	if q.author != f.g.opts.Self.Actor && !hasMembers(q.event) {
 		// The author founds the cluster now. If it is gone, this node founds the same one.
 		select {
 		case <-f.g.joined:
@@ -216,10 +257,15 @@ func (f *founder) runBallot(ctx context.Context, above *paxos.Ballot) error {
 		f.g.log.Warn("founding the cluster without nodes that do not answer: if one of them has data, it is in another cluster",
 			"silent", strings.Join(p.unreachable(), ", "))
 	}
-	if len(members) > 1 {
+	if len(f.g.opts.FirstNodes) > 1 {
 		f.g.log.Info("all first nodes agree: founding the cluster", "nodes", strings.Join(f.g.opts.FirstNodes, ","))
 	}
 	return f.g.onLoop(func(loop *stateLoop) error { return loop.foundWith(q.event) })
+}
+
+// hasMembers reports whether a founding event names the first members. If not, the first node to join owns all slots.
+func hasMembers(event *ring.History) bool {
+	return slices.ContainsFunc(event.Events(), func(e ring.Event) bool { return e.Kind == ring.Join })
 }
 
 // runPhase sends a request to the nodes of a poll, and returns nil if a quorum has granted it.
@@ -373,14 +419,21 @@ func (loop *stateLoop) vote(q *vote) (a vote, err error) {
 		}
 	}
 	if loop.history == nil {
-		a.firstNodes, a.weight, a.zone = o.FirstNodes, o.Weight, o.Zone
-		a.wants = o.Want.Flags()
+		if len(o.FirstNodes) > 0 || o.mayBeFirstMemberOf(q.event) {
+			a.firstNodes, a.weight, a.zone, a.wants = o.FirstNodes, o.Weight, o.Zone, o.Want.Flags()
+		}
 	} else {
 		a.cluster = loop.history.Cluster()
 		a.hasName = loop.ring.SiteOf(q.name) != nil
 	}
 	a.actor, a.name = loop.g.self.Actor, loop.g.self.Name
 	return a, nil
+}
+
+// mayBeFirstMemberOf reports whether this node could own slots from the start in the cluster of a founding event.
+func (o *Options) mayBeFirstMemberOf(event *ring.History) bool {
+	r, err := ring.Replay(event)
+	return err == nil && !o.HasStaleData && o.checkSettings(r.Config()) == nil && (o.Site == "" || o.Site == r.Site())
 }
 
 func (loop *stateLoop) voteAsAcceptor(q *vote) (vote, error) {
@@ -427,8 +480,13 @@ func (loop *stateLoop) foundWith(event *ring.History) error {
 		offer = event
 	}
 	loop.offer = offer
-	return loop.joinOffered()
+	err = loop.joinOffered()
+	loop.g.founded.Store(err == nil)
+	return err
 }
+
+// HasFounded reports whether this process has founded its cluster, as opposed to having joined it.
+func (g *Gossip) HasFounded() bool { return g.founded.Load() }
 
 // The rest of this file explains why nodes that are to found a cluster do not reach each other.
 

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,6 +60,78 @@ func TestInitEverywhere(t *testing.T) {
 		within(t, 5*time.Second, "five agree", func() bool { return agree(nodes...) })
 		stopAll(nodes...)
 	})
+}
+
+// The founder's first ring has every new node of its site that answers as an owner, so that it never
+// acknowledges a write alone.
+func TestInitFoundsWithAllThatAnswer(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(i int, o *Options)
+		want   string
+	}{
+		"all are listed":       {func(int, *Options) {}, "n1 n2 n3"},
+		"one is not started":   {func(_ int, o *Options) { o.Seeds = append(o.Seeds, gossipAddr(4)) }, "n1 n2 n3"},
+		"only n1 is listed":    {func(_ int, o *Options) { o.Seeds = o.Seeds[:1] }, "n1 n2 n3"},
+		"n1 is not listed":     {func(_ int, o *Options) { o.Seeds = o.Seeds[1:] }, "n1 n2 n3"},
+		"n3 is of a next site": {func(i int, o *Options) { o.Site = []string{"east", "", "west"}[i-1] }, "n1 n2"},
+		"n3 is a stale copy":   {func(i int, o *Options) { o.HasStaleData = i == 3 }, "n1 n2"},
+		"all are stale copies": {func(_ int, o *Options) { o.HasStaleData = true }, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(b *bubble) {
+				var nodes []*node
+				for i := 1; i <= 3; i++ {
+					o := b.options(i, 1, 2, 3)
+					o.Weight, o.Zone = i, fmt.Sprint("zone", i)
+					c.change(i, &o)
+					nodes = append(nodes, b.start(i, o))
+				}
+				defer stopAll(nodes...)
+				time.Sleep(3 * time.Second)
+				if err := nodes[0].init(time.Minute); err != nil || !nodes[0].HasFounded() {
+					t.Fatalf("n1 has not founded the cluster: %v", err)
+				}
+				within(t, 5*time.Second, "n2 joins", func() bool { return nodes[1].View().Ring != nil })
+				first, err := ring.Replay(acceptedEvent(t, nodes))
+				if err != nil {
+					t.Fatal(err)
+				}
+				if got := strings.Join(first.Names(), " "); got != c.want || first.Changing() {
+					t.Errorf("the first members are %q, want %q; slots change owners: %v", got, c.want, first.Changing())
+				}
+				for i, m := range first.Members() {
+					if m.Weight != i+1 || m.Zone != fmt.Sprint("zone", i+1) {
+						t.Errorf("%s has weight %d and zone %q", m.Name, m.Weight, m.Zone)
+					}
+				}
+			})
+		})
+	}
+}
+
+// The first member is the founder, which loads Redis's files. It must be the node that the operator has chosen.
+func TestInitMakesItsNodeTheFirstMember(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		nodes := b.all(3)
+		defer stopAll(nodes...)
+		time.Sleep(time.Second)
+		if err := nodes[1].init(time.Minute); err != nil {
+			t.Fatal(err)
+		}
+		if first := nodes[1].View().History.Events()[1]; first.Kind != ring.Join || first.Name != "n2" {
+			t.Errorf("the first member's event is %v", first)
+		}
+	})
+}
+
+// acceptedEvent returns the founding event that some of the nodes have voted for.
+func acceptedEvent(t *testing.T, nodes []*node) (event *ring.History) {
+	for _, n := range nodes {
+		if err := n.onLoop(func(loop *stateLoop) error { event = cmp.Or(event, loop.voter.event); return nil }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return event
 }
 
 // Nodes that were started with different settings found no cluster, until they are started

@@ -20,7 +20,7 @@ import (
 
 // proposal is a founding event and its author.
 type proposal struct {
-	event  *ring.History // a Found event, and the Join events of any first nodes; nil: none
+	event  *ring.History // a Found event, and the Join events of the first members; nil: none
 	author uint64        // the actor of the node that made it
 }
 
@@ -185,7 +185,7 @@ type vote struct {
 	cluster uint64 // of which the node is a member: nothing is to be founded
 	hasName bool   // that cluster has a member of the proposer's name
 	differs bool   // the node was started with other settings than the proposal has
-	weight  int    // of a node with firstNodes
+	weight  int    // of a node with firstNodes, or that can be a first member of the proposal's cluster; else 0
 	zone    string // likewise
 	wants   string // likewise: the settings that it would found a cluster with, as flags
 
@@ -199,17 +199,17 @@ type vote struct {
 //	ballot  [round 8B LE][actor 8B LE]
 //	voter   [promised ballot][accepted ballot][author 8B LE][event]   the event as a history, or nothing
 //
-// The first byte distinguishes it from a state, whose format is 1. A vote with first nodes has
+// The first byte distinguishes it from a state, whose format is 1. A vote with first nodes or a weight has
 // another format, and more fields before the voter:
 //
 //	[format 4] … [cluster 8B LE][u names][s name]…[u weight][s zone][s wants][voter]
 const (
-	voteFormat           = 2
-	firstNodesVoteFormat = 4
+	voteFormat     = 2
+	longVoteFormat = 4
 )
 
 // isVote reports whether a message has one of the formats of a vote.
-func isVote(b []byte) bool { return len(b) > 0 && (b[0] == voteFormat || b[0] == firstNodesVoteFormat) }
+func isVote(b []byte) bool { return len(b) > 0 && (b[0] == voteFormat || b[0] == longVoteFormat) }
 
 const (
 	voteGranted = 1 << iota
@@ -247,8 +247,8 @@ func decodeVoter(b []byte) (v voter, err error) {
 
 func (v *vote) encode() []byte {
 	format := byte(voteFormat)
-	if len(v.firstNodes) > 0 {
-		format = firstNodesVoteFormat
+	if len(v.firstNodes) > 0 || v.weight > 0 {
+		format = longVoteFormat
 	}
 	dst := v.ballot.Append([]byte{format, v.kind})
 	dst = codec.AppendBytes(codec.AppendBytes(codec.AppendBytes(dst, v.to), v.from), v.name)
@@ -264,7 +264,7 @@ func (v *vote) encode() []byte {
 	}
 	dst = binary.LittleEndian.AppendUint64(append(dst, flags), v.actor)
 	dst = binary.LittleEndian.AppendUint64(dst, v.cluster)
-	if format == firstNodesVoteFormat {
+	if format == longVoteFormat {
 		dst = binary.AppendUvarint(dst, uint64(len(v.firstNodes)))
 		for _, name := range v.firstNodes {
 			dst = codec.AppendBytes(dst, name)
@@ -284,7 +284,7 @@ func decodeVote(b []byte) (v vote, err error) {
 	flags := d.Byte()
 	v.granted, v.hasName, v.differs = flags&voteGranted != 0, flags&voteHasName != 0, flags&voteDiffers != 0
 	v.actor, v.cluster = d.Uint64(), d.Uint64()
-	if b[0] == firstNodesVoteFormat {
+	if b[0] == longVoteFormat {
 		for range d.Count(1) {
 			v.firstNodes = append(v.firstNodes, d.string())
 		}

@@ -79,6 +79,9 @@ func (s *seedFinder) acceptOffers(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
+		if s.checkAdmitted(ctx) != nil {
+			continue // the offer may be meant for another node; if not, a seed round ends this one
+		}
 		var end fatal
 		switch err := s.g.onLoop((*stateLoop).joinIfExpected); {
 		case err == nil:
@@ -151,7 +154,7 @@ func (s *seedFinder) seedRound(ctx context.Context) (states []seedResult, err er
 	group.SetLimit(reconnectFanout)
 	for i := range states {
 		if state := &states[i]; state.err == nil {
-			group.Go(func() error { return s.askSeed(state) })
+			group.Go(func() error { return s.askSeed(ctx, state) })
 		}
 	}
 	err = group.Wait()
@@ -170,9 +173,12 @@ func (s *seedFinder) seedRound(ctx context.Context) (states []seedResult, err er
 
 // askSeed exchanges all state with the node at an address, and joins its cluster. If the node
 // cannot be reached, state says why. If it refuses this node, the delegate has the reason.
-func (s *seedFinder) askSeed(state *seedResult) error {
+func (s *seedFinder) askSeed(ctx context.Context, state *seedResult) error {
 	_, err := s.list.Join([]string{state.addr})
 	if err == nil {
+		if err := s.checkAdmitted(ctx); err != nil {
+			return fatal{err}
+		}
 		if err = s.g.onLoop((*stateLoop).joinOffered); err == nil {
 			s.announceJoined(state.addr)
 		} else if err != errNoAnswer {
@@ -182,6 +188,18 @@ func (s *seedFinder) askSeed(state *seedResult) error {
 	}
 	if !s.delegate.hasJoinError(state.addr) && s.g.View().Ring == nil {
 		state.err = s.diagnose(state.addr, err)
+	}
+	return nil
+}
+
+// checkAdmitted asks one live member whether it would take this node's connections. A node that
+// joined without that would own slots, and never get their data.
+func (s *seedFinder) checkAdmitted(ctx context.Context) error {
+	if s.g.opts.CheckAdmitted == nil || s.g.View().Ring != nil {
+		return nil
+	}
+	if m, ok := s.delegate.lastMember(); ok {
+		return s.g.opts.CheckAdmitted(ctx, m)
 	}
 	return nil
 }

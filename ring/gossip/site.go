@@ -32,9 +32,9 @@ func (loop *stateLoop) siteToJoin(r *ring.Ring) (*ring.Ring, error) {
 		return r, nil
 	case site == nil && sites == "":
 		loop.unnamedSite = r.Names()[0]
-		return nil, fmt.Errorf("the cluster has no site %s. If it is a new site, add it at an existing node: dynaring cluster site add %[1]s. To join the existing nodes, start without --site", want)
+		return nil, fmt.Errorf("the cluster has no site %s. If it is a new site, add it at an existing node: dynaring cluster site add %[1]s --home SITE|none. To join the existing nodes, start without --site", want)
 	case site == nil:
-		return nil, fmt.Errorf("the cluster has no site %s, only %s. Check --site or, if it is a new site, add it at an existing node: dynaring cluster site add %[1]s", want, sites)
+		return nil, fmt.Errorf("the cluster has no site %s, only %s. Check --site or, if it is a new site, add it at an existing node: dynaring cluster site add %[1]s --home SITE|none", want, sites)
 	case site == r.SiteOf(loop.unnamedSite): // to join might stretch its quorums over two data centres
 		return nil, fmt.Errorf("%s is no new site: it has become the name of the existing site of %s. If %s is in that data centre, start it again. If not, start it with another --site, and add that site",
 			want, loop.unnamedSite, name)

@@ -144,3 +144,11 @@ func (l *Peers) Connecting() bool {
 		return !s.Accepted && s.Class == peer.Foreground && (s.Connected || s.Dials == 0)
 	})
 }
+
+// WatchConnection is [peer.Peers.WatchConnection].
+func (l *Peers) WatchConnection(name string) (check func() error) {
+	if p := l.now.Load(); p != nil {
+		return p.WatchConnection(name)
+	}
+	return func() error { return peer.ErrReconnected }
+}

@@ -117,10 +117,10 @@ func (p *Peers) logRefused(from net.Addr, err error) {
 func isRoutine(err error) bool {
 	var refused *HandshakeError
 	if errors.As(err, &refused) {
-		return refused == errUnexpectedTLS
+		return refused == errUnexpectedTLS || refused == errNoKey
 	}
 	var network *net.OpError // also a TLS alert, whose Op is "remote error"
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, context.Canceled) ||
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, context.Canceled) || errors.Is(err, errKeyUnknown) ||
 		errors.As(err, &network) && (network.Op == "read" || network.Op == "write")
 }
 

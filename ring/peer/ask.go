@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 )
@@ -33,5 +34,21 @@ func Ask(ctx context.Context, c Caller, node string, kind uint8, body []byte, ti
 		return a.body, a.page, nil
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
+	}
+}
+
+// ErrReconnected says that a peer may have restarted between two requests.
+var ErrReconnected = errors.New("has lost its connection")
+
+// WatchConnection returns a check that one process has answered all that [Ask] has sent to a peer since.
+// It fails with [ErrReconnected]. A sync needs that: a process that has started after a power failure
+// lacks what the previous one has shown, and would sync in vain.
+func (p *Peers) WatchConnection(name string) (check func() error) {
+	first := p.link(name, Bulk)
+	return func() error {
+		if first == nil || p.link(name, Bulk) != first {
+			return ErrReconnected
+		}
+		return nil
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"time"
 
@@ -102,16 +101,12 @@ func (p *Peers) keepConnected(ctx context.Context, r *remote, class Class) {
 // connect dials, runs the handshake, and serves the connection until it ends. It returns
 // whether the connection was established, and why it ended.
 func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, error) {
-	var who Identity
-	var v Version
-	conn, isStale, err := p.opt.dialPeer(ctx, p.opt.TLS(), r.name, r.addr, func(conn net.Conn) (err error) {
-		who, v, err = clientHandshake(conn, &p.opt, hello{class: class, whom: r.name})
-		return err
-	})
+	d, err := p.opt.dialWithKeys(ctx, p.opt.TLS(), r.addr, hello{class: class, whom: r.name})
 	if err != nil {
 		return false, err
 	}
-	l := newLink(conn, who, class, &p.opt, p.now)
+	conn, v := d.conn, d.version
+	l := newLink(conn, d.who, class, &p.opt, p.now)
 	l.contact = &p.contact
 	l.version, l.receive, l.latency = v, l.receiveReply, &r.latency
 	if !p.register(l) {
@@ -126,7 +121,7 @@ func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, erro
 	if l.isPlain() {
 		helpers.Go(func() { p.keepUpgrading(whileConnected, l, r.addr) })
 	}
-	if isStale && class == Foreground {
+	if d.isStale && class == Foreground {
 		l.staleName.Store(true)
 		helpers.Go(func() { p.awaitName(whileConnected, l, conn.RemoteAddr().String(), r.addr) })
 	}

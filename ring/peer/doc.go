@@ -26,7 +26,8 @@
 // authenticates who opened the connection; it does not encrypt or sign what follows, which is
 // what [Options].TLS is for. Then come frames, drawn in frame.go, each with the sender's hybrid
 // clock and a checksum. No frame is read before the handshake has succeeded, and until then
-// package preauth bounds a connection. A plain connection can be upgraded to TLS (upgrade.go).
+// package preauth bounds a connection. Without a secret, other keys may take its place (keys.go).
+// A plain connection can be upgraded to TLS (upgrade.go).
 //
 // kind.go numbers the kinds of requests, and gates.go lists what each version has introduced. A [Mux]
 // hands requests to their handlers: cmd/internal/node/peers.go has the table. Package

@@ -12,3 +12,12 @@ const (
 	VersionLeases       Version = 9 // KindVerify, KindLeaves, early replies, and the term and the tag in a KindExec request
 	VersionReceipts     Version = 9 // KindReceipt, and a KindDelegate request with a receipt
 )
+
+// What version 10 introduced.
+const (
+	VersionSiblings        Version = 10 // version.Kept, DDUMP, and the siblings in a RESTORE and in the steps of a copy
+	VersionMinReplicas     Version = 10 // a node enforces the cluster's min-replicas-to-write
+	VersionClientOrders    Version = 10 // the broadcasts of CLIENT KILL, PAUSE and UNPAUSE
+	VersionAdmission       Version = 10 // ring.Admitted, the last step of a new site
+	VersionClusterPassword Version = 10 // requirepass in the register of users, and its history
+)

@@ -67,14 +67,14 @@ func exchangeHellos(conn net.Conn, o *Options, mine hello) (greeting, error) {
 	return greeting{ours, theirs, h.self, v}, nil
 }
 
-// clientHandshake runs the dialler's side of the handshake; mine is as for exchangeHellos. It
-// returns the identity of the other end, and the version to speak.
-func clientHandshake(conn net.Conn, o *Options, mine hello) (Identity, Version, error) {
+// clientHandshake runs the dialler's side of the handshake; mine is as for exchangeHellos. It proves
+// key, and returns the identity of the other end, and the version to speak.
+func clientHandshake(conn net.Conn, o *Options, mine hello, key string) (Identity, Version, error) {
 	g, err := exchangeHellos(conn, o, mine)
 	if err != nil {
 		return Identity{}, 0, err
 	}
-	secret := o.secrets()[0]
+	secret := []byte(key)
 	if _, err := conn.Write(message(msgProof, prove(secret, labelDialler, g.ours, g.theirs))); err != nil {
 		return Identity{}, 0, fmt.Errorf("handshake: %w", err)
 	}
@@ -83,7 +83,7 @@ func clientHandshake(conn net.Conn, o *Options, mine hello) (Identity, Version, 
 		return Identity{}, 0, err
 	}
 	if !hmac.Equal(proof, prove(secret, labelAcceptor, g.ours, g.theirs)) {
-		return Identity{}, 0, &HandshakeError{Reason: ErrWrongSecret, Detail: "its proof does not match --cluster-secret"}
+		return Identity{}, 0, errWrongProof
 	}
 	return g.who, g.version, nil
 }
@@ -110,8 +110,7 @@ func serverHandshake(conn net.Conn, o *Options) (hello, Version, error) {
 	if err != nil {
 		return hello{}, 0, refuse(conn, err)
 	}
-	secrets := o.secrets()
-	mine := hello{class: h.class, secret: len(secrets[0]) > 0, self: o.Self, nonce: newNonce(o.Speaks, o.Self.Start), whom: h.self.Name}
+	mine := hello{class: h.class, secret: len(o.secrets()[0]) > 0, self: o.Self, nonce: newNonce(o.Speaks, o.Self.Start), whom: h.self.Name}
 	ours := mine.encode()
 	if _, err := conn.Write(ours); err != nil {
 		return hello{}, 0, fmt.Errorf("handshake: %w", err)
@@ -120,11 +119,12 @@ func serverHandshake(conn net.Conn, o *Options) (hello, Version, error) {
 	if err != nil {
 		return hello{}, 0, err
 	}
-	known := slices.IndexFunc(secrets, func(s []byte) bool { return hmac.Equal(proof, prove(s, labelDialler, theirs, ours)) })
+	_, keys := o.keys()
+	known := slices.IndexFunc(keys, func(key string) bool { return hmac.Equal(proof, prove([]byte(key), labelDialler, theirs, ours)) })
 	if known < 0 {
-		return hello{}, 0, refuse(conn, &HandshakeError{Reason: ErrWrongSecret, Detail: "its proof does not match --cluster-secret"})
+		return hello{}, 0, o.refuseProof(conn, keys, hmac.Equal(proof, prove(nil, labelDialler, theirs, ours)))
 	}
-	if _, err := conn.Write(message(msgProof, prove(secrets[known], labelAcceptor, theirs, ours))); err != nil {
+	if _, err := conn.Write(message(msgProof, prove([]byte(keys[known]), labelAcceptor, theirs, ours))); err != nil {
 		return hello{}, 0, fmt.Errorf("handshake: %w", err)
 	}
 	return h, v, nil

@@ -89,7 +89,7 @@ func introduce(dialler, acceptor Options, whom string) (wire []byte, dialErr, ac
 		}
 	})
 	dialErr = withHandshakeTimeout(context.Background(), ta, func() error {
-		who, _, err := clientHandshake(ta, &dialler, hello{class: Bulk, whom: whom})
+		who, _, err := clientHandshake(ta, &dialler, hello{class: Bulk, whom: whom}, string(dialler.secrets()[0]))
 		if err == nil && who != acceptor.Self {
 			return errors.New("greeted somebody else")
 		}
@@ -205,7 +205,7 @@ func TestReflectionIsRefused(t *testing.T) {
 		b.Close()
 	}()
 	defer a.Close()
-	if _, _, err := clientHandshake(&buffered{Conn: a}, &o, hello{class: Foreground, whom: "a"}); err == nil {
+	if _, _, err := clientHandshake(&buffered{Conn: a}, &o, hello{class: Foreground, whom: "a"}, string(o.secrets()[0])); err == nil {
 		t.Fatal("the reflection was greeted")
 	}
 }
@@ -268,7 +268,7 @@ func FuzzHandshake(f *testing.F) {
 		if _, _, err := serverHandshake(stream{Reader: bytes.NewReader(b)}, &o); err == nil {
 			t.Error("the acceptor let somebody in")
 		}
-		if _, _, err := clientHandshake(stream{Reader: bytes.NewReader(b)}, &o, hello{class: Foreground, whom: "b"}); err == nil {
+		if _, _, err := clientHandshake(stream{Reader: bytes.NewReader(b)}, &o, hello{class: Foreground, whom: "b"}, string(o.secrets()[0])); err == nil {
 			t.Error("the dialler let somebody in")
 		}
 		if h, err := decodeHello(b); err == nil && !bytes.Equal(h.encode()[headLen:], b) {

@@ -137,7 +137,7 @@ func (n *network) raw(t *testing.T, to, name string, class Class) net.Conn {
 		t.Fatal(err)
 	}
 	o := Options{Self: Identity{Cluster: 1, Name: name, Actor: uint64(name[0])}}.withDefaults()
-	if _, _, err := clientHandshake(c, &o, hello{class: class, whom: to}); err != nil {
+	if _, _, err := clientHandshake(c, &o, hello{class: class, whom: to}, string(o.secrets()[0])); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })

@@ -82,6 +82,9 @@ type Options struct {
 	// Secrets, if not nil, returns the cluster secrets that this node knows now. It proves to
 	// others that it knows the first, and accepts a proof of any. None: both ends must have none.
 	Secrets func() [][]byte
+	// Keys, if not nil, returns what stands in for a secret while there is none: the keys that this node
+	// tries to prove, at least one, and those of which it accepts a proof. "" is the key of a node without Keys.
+	Keys func() (prove, accept []string)
 
 	// KnownIP returns a peer's IP address from another source than DNS; "" if there is none. It is
 	// dialled when the peer's host name has failed. nil: only the host name is dialled.

@@ -96,13 +96,11 @@ func (p *Peers) dialUpgrade(ctx context.Context, l *link, addr string) error {
 	if t.Config == nil {
 		return errNoCertificates
 	}
-	conn, _, err := p.opt.dialPeer(ctx, t, l.remoteID.Name, addr, func(conn net.Conn) error {
-		who, _, err := clientHandshake(conn, &p.opt, hello{class: l.class, whom: l.remoteID.Name, upgrade: true})
-		if err == nil && who != l.remoteID {
-			return errNotUpgrade // the peer has restarted
-		}
-		return err
-	})
+	d, err := p.opt.dialWithKeys(ctx, t, addr, hello{class: l.class, whom: l.remoteID.Name, upgrade: true})
+	if err == nil && d.who != l.remoteID {
+		socketOf(d.conn).Close()
+		return errNotUpgrade // the peer has restarted
+	}
 	var refused *HandshakeError
 	if errors.As(err, &refused) && refused.plainPeer {
 		return errNoCertificates
@@ -110,8 +108,8 @@ func (p *Peers) dialUpgrade(ctx context.Context, l *link, addr string) error {
 	if err != nil {
 		return err
 	}
-	if err = l.moveTo(conn); err != nil {
-		socketOf(conn).Close()
+	if err = l.moveTo(d.conn); err != nil {
+		socketOf(d.conn).Close()
 	}
 	return err
 }

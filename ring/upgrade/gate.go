@@ -45,6 +45,19 @@ func (g *Gate) Upgraded(version peer.Version) bool {
 	return VersionsOf(v.Members[g.mesh.Self]).Oldest >= version || v.Ring != nil && v.Speaks(uint8(version))
 }
 
+// IsHeld reports whether this node, or a member whose release is known, does not speak a version.
+func (g *Gate) IsHeld(version peer.Version) bool {
+	if g.Upgraded(version) {
+		return false
+	}
+	for _, m := range g.mesh.View().Members {
+		if VersionsOf(m).Newest < version {
+			return true
+		}
+	}
+	return g.speaks.Newest < version
+}
+
 // Require bars nodes that do not speak a version from joining. They could not take over their
 // share of the data, and would disable that version's features for the whole cluster.
 func (g *Gate) Require(version peer.Version) {

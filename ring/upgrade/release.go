@@ -10,8 +10,8 @@ import (
 // The release that speaks [peer.Newest], and the one that speaks [peer.Oldest]. A patch release changes
 // neither protocol nor format, so they have no patch number.
 const (
-	ThisRelease     = "0.14"
-	PreviousRelease = "0.13"
+	ThisRelease     = "0.15"
+	PreviousRelease = "0.14"
 )
 
 // PreviousFormat is the newest format that the previous release opens. It is below [storage.Format] only if this

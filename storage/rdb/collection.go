@@ -32,7 +32,9 @@ const (
 	typeHashMetadata  = 24 // the same of Redis, and what we write
 	typeHashTimed     = 25 // the same of Redis, as a listpack
 	typeArray         = 28 // of Redis
-	typeTemplatePack  = 30 // of Redis 8.10, in files only: a hash whose field names are in a template
+	typeInlinePack    = 29 // of Redis 8.10, in payloads only: a hash with its template of field names
+	typeTemplatePack  = 30 // the same in files only, with the id of its template
+	typeInlineTable   = 31
 	typeTemplateTable = 32
 	typePathHash      = 23  // of Valkey 9.2
 	typeCronJob       = 64  // of KeyDB
@@ -105,6 +107,8 @@ func (r *reader) newer(t byte) (Value, error) {
 		return r.expiringHash(r.redisFields(1)), nil
 	case t == typeHashExpiring:
 		return r.expiringHash(r.valkeyFields), nil
+	case redis && (t == typeInlinePack || t == typeInlineTable):
+		return r.inlineTemplateHash(t), nil
 	case redis && t == typeArray:
 		return Value{}, errArray
 	case r.version >= valkey92 && t == typePathHash:
@@ -192,8 +196,13 @@ func (r *reader) number() uint64 {
 
 // table reads a count, and then that many groups of strings.
 func (r *reader) table(group uint64) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) { r.strings(r.number() * group)(yield) }
+}
+
+// strings reads n strings.
+func (r *reader) strings(n uint64) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		for range r.number() * group {
+		for range n {
 			if s := r.str(r.remaining); r.Bad || !yield(s) {
 				return
 			}

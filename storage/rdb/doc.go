@@ -2,7 +2,7 @@
 // (https://redis.io/commands/dump). It is pure. For the values of an RDB file (package rdbfile),
 // which may exceed memory, an [Encoder] takes a value in pages, and a [Scanner] cuts it into pieces.
 //
-//	type 1, the value, version 2 (little endian), CRC64 8 (of all before it)
+//	type 1, the value, version 2 (little endian), CRC64 8 (of all before it; 0: none)
 //
 // A string (type 0) is a length and its bytes, or one of the special encodings: an
 // integer of 8, 16 or 32 bits, or LZF.
@@ -23,6 +23,10 @@
 // A hash with field expiries, in Unix ms, is written as Redis 7.4 does (type 24): the earliest expiry in 8 bytes, the
 // number of fields, and for each its expiry less the earliest plus 1 (0: none), the field and its value. The release
 // candidates have no earliest expiry (type 22). In Valkey's type 22, 8 bytes of expiry (-1: none) follow each value.
+//
+// Redis 8.10 keeps the field names of similar hashes in one template. The payload of such a hash has 0 and a listpack
+// of the names, or 1, their number and the names. Then come the values: as a listpack that begins with the template's
+// id (type 29), or as strings (type 31). In a file, the id stands for the names (types 30 and 32).
 //
 // A stream (type 19) is its entries, and what is known of it. Numbers in it are written like lengths, and an id is two of them,
 // or 16 bytes, big endian.
@@ -76,6 +80,8 @@
 //
 // An entry of a zipmap is the length of the field (1 byte, or fe and 4 bytes), the field, the
 // length of the value, the number of unused bytes behind it (1 byte), the value, and these.
+//
+// siblings.go has the payload of DDUMP.
 //
 // DUMP and RESTORE call this package from coordinator/command/keycmd/dump.go. Package
 // coordinator/backup/export writes whole files, and cmd/internal/cli/loader loads them.

@@ -16,6 +16,7 @@ const valkeyNoExpiry = -1
 
 // MayExpireFields reports whether a payload has one of the types for hashes with field expiries.
 func MayExpireFields(payload []byte) bool {
+	payload = plainType(payload)
 	return len(payload) > 0 && payload[0] >= typeHashExpiring && payload[0] <= typeHashTimed
 }
 
@@ -55,16 +56,25 @@ func earlierExpiry(a, b int64) int64 {
 	return min(a, b)
 }
 
-// WithoutExpired returns v without the fields that have expired at a time. It may be empty then.
+// WithoutExpired returns v without the fields and the older siblings that have expired at a time. It may be empty then.
 func (v *Value) WithoutExpired(now int64) Value {
-	if earliest := v.earliestExpiry(); earliest == 0 || earliest > now {
+	if len(v.Siblings) > 1 {
+		return StringOf(append(v.Siblings.Older().Live(now), v.Siblings.Newest()))
+	}
+	if earliest := v.earliestExpiry(); v.Kind != Hash || v.FieldSiblings == nil && (earliest == 0 || earliest > now) {
 		return *v
 	}
 	left := Value{Kind: Hash}
-	for i, expiry := range v.Expiries {
-		if expiry == 0 || expiry > now {
-			left.AddField(v.Pairs[2*i], v.Pairs[2*i+1], expiry)
+	for i := range v.Len() {
+		name, value, expiry := v.Pairs[2*i], v.Pairs[2*i+1], v.FieldExpiry(i)
+		if expiry != 0 && expiry <= now {
+			continue
 		}
+		if siblings := v.FieldSiblings[string(name)].Live(now); len(siblings) > 0 {
+			value = siblings.Newest().Value
+			left.SetSiblings(name, siblings)
+		}
+		left.AddField(name, value, expiry)
 	}
 	return left
 }
@@ -97,7 +107,7 @@ func AppendForValkey(dst []byte, v Value) []byte {
 		plain := *v.Stream
 		plain.Idempotence, v.Stream = nil, &plain
 	}
-	if !v.HasFieldExpiries() {
+	if !v.HasFieldExpiries() || v.HasSiblings() {
 		return Append(dst, v)
 	}
 	from := len(dst)

@@ -59,7 +59,12 @@ func appendFooter(dst []byte, from int, version uint16) []byte {
 	return binary.LittleEndian.AppendUint64(dst, Checksum(0, dst[from:]))
 }
 
-// checkFooter reports whether a payload's checksum is right.
+// checkFooter reports whether a payload's checksum is right, or is 0, which stands for none. Redis
+// leaves it out in the RESTORE commands of a slot migration.
 func checkFooter(payload []byte) bool {
-	return len(payload) >= footerSize && binary.LittleEndian.Uint64(payload[len(payload)-8:]) == Checksum(0, payload[:len(payload)-8])
+	if len(payload) < footerSize {
+		return false
+	}
+	sum := binary.LittleEndian.Uint64(payload[len(payload)-8:])
+	return sum == 0 || sum == Checksum(0, payload[:len(payload)-8])
 }

@@ -1,11 +1,13 @@
 package rdb
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
 
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // RDB versions. Every version is accepted, because a type code never changes its encoding.
@@ -54,17 +56,28 @@ type Value struct {
 	Elements [][]byte  // of a List: at least one
 	Scores   []float64 // of a SortedSet's Members; none is NaN
 	Stream   *StreamData
+
+	// Siblings has all values of a String, or is nil. The newest is String, whose expiry is the key's.
+	Siblings version.Carried
+	// FieldSiblings has all values of the fields of a Hash, and all scores of the members of a SortedSet, that have
+	// several. The pieces of a value may share it, so it may have other names too.
+	FieldSiblings map[string]version.Carried
 }
 
 // overhead is charged for each string of a collection, beyond its bytes. Without it, a few
 // compressed bytes could stand for any number of empty strings.
 const overhead = 8
 
-// Size returns the size that Parse compares with its limit, and the length of the longest
+// Size returns the size that Parse compares with its limit, plus that of any siblings, and the length of the longest
 // string.
 func (v *Value) Size() (size, longest int) {
 	if v.Kind == String {
-		return len(v.String), len(v.String)
+		size, longest = v.Siblings.Older().Size()
+		return size + len(v.String), max(longest, len(v.String))
+	}
+	for _, siblings := range v.ElementsWithSiblings() {
+		n, most := siblings.Size()
+		size, longest = size+n+overhead*len(siblings), max(longest, most)
 	}
 	count := func(all ...[]byte) {
 		for _, s := range all {
@@ -91,7 +104,7 @@ func (v *Value) Size() (size, longest int) {
 }
 
 // HoldsString reports whether a payload is that of a string.
-func HoldsString(payload []byte) bool { return len(payload) > 0 && payload[0] == typeString }
+func HoldsString(payload []byte) bool { return bytes.HasPrefix(plainType(payload), []byte{typeString}) }
 
 // HoldsStream reports whether a payload is that of a stream.
 func HoldsStream(payload []byte) bool {
@@ -131,10 +144,13 @@ func (v Value) Slice(i, j int) Value {
 // Append appends the payload of a value, in the oldest form that can express it. Redis
 // refuses an empty collection.
 func Append(dst []byte, v Value) []byte {
+	if v.Siblings != nil || v.HasSiblings() {
+		return appendWithSiblings(dst, &v)
+	}
 	from := len(dst)
 	if v.Kind == Stream {
-		dst, version := appendStream(dst, v.Stream)
-		return appendFooter(dst, from, version)
+		dst, rdbVersion := appendStream(dst, v.Stream)
+		return appendFooter(dst, from, rdbVersion)
 	}
 	if v.HasFieldExpiries() {
 		return appendFooter(appendExpiringHash(dst, &v), from, redis74)
@@ -177,7 +193,7 @@ func Parse(payload []byte, limit int) (Value, error) {
 		version:   binary.LittleEndian.Uint16(payload[len(payload)-footerSize:]),
 		remaining: uint64(limit),
 	}
-	v, err := r.value()
+	v, err := r.valueWithSiblings()
 	if r.excess > 0 && err == nil && r.refusal == nil {
 		return Value{}, &SizeError{Size: uint64(limit) + r.excess, AtLeast: v.Kind != String}
 	}

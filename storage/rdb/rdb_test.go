@@ -336,6 +336,18 @@ func TestChecksum(t *testing.T) {
 	}
 }
 
+func TestChecksumZeroIsNone(t *testing.T) {
+	value, libraries := Append(nil, Value{String: []byte("value")}), AppendLibraries(nil, []string{"code"})
+	clear(value[len(value)-8:])
+	clear(libraries[len(libraries)-8:])
+	if v, err := Parse(value, limit); err != nil || string(v.String) != "value" {
+		t.Errorf("%s, %v", text(v), err)
+	}
+	if texts, err := ParseLibraries(libraries, limit); err != nil || !slices.Equal(texts, []string{"code"}) {
+		t.Errorf("%q, %v", texts, err)
+	}
+}
+
 // FuzzParse parses arbitrary bytes. Any value that it accepts can be encoded again.
 func FuzzParse(f *testing.F) {
 	for _, c := range good {

@@ -48,14 +48,40 @@ func (c *Cell) hasSiblings(now int64) bool {
 }
 
 // Winner resolves siblings by last writer wins. It returns what a plain GET answers at the Unix
-// time now, in ms: the version with the highest timestamp. ok is false if that version is dead,
-// and no concurrent increment survives it.
+// time now, in ms: the version with the highest timestamp or, if that is dead, the newest live one that is [Kept].
+// ok is false if there is none, and no concurrent increment survives.
 func (c *Cell) Winner(now int64) (s Sibling, ok bool) {
-	v := c.newest()
+	v := c.current(now)
 	if v == nil {
 		return Sibling{}, false
 	}
 	return c.render(v, now)
+}
+
+// current returns the version that plain reads use at the Unix time now, in ms, or nil for a nil cell. It may be dead.
+func (c *Cell) current(now int64) *Version {
+	v := c.newest()
+	if v == nil || len(c.Versions) < 2 || now < c.endOf(v) {
+		return v
+	}
+	var kept *Version
+	for i := range c.Versions {
+		if w := &c.Versions[i]; w.Rule == Kept && !w.Dead(now) && (kept == nil || w.newer(kept)) {
+			kept = w
+		}
+	}
+	return cmp.Or(kept, v)
+}
+
+// endOf returns the Unix ms from which a version has no value, if increments are ignored: Forever, or 0 for a tombstone.
+func (c *Cell) endOf(v *Version) int64 {
+	switch {
+	case v.Kind() != String:
+		return c.Collection.end(v.Kind())
+	case v.Flags&Tombstone != 0:
+		return 0
+	}
+	return max(cmp.Or(v.Expiry, Forever), LongAgo)
 }
 
 // render returns a version's value with the increments its writer had not
@@ -82,7 +108,7 @@ func (c *Cell) render(v *Version, now int64) (Sibling, bool) {
 	return Sibling{Version: v, Value: codec.FormatInteger(own + sum)}, true
 }
 
-// newest returns the version that plain reads use, or nil for a nil cell.
+// newest returns the version that plain reads use while it lives, or nil for a nil cell.
 func (c *Cell) newest() *Version {
 	if c == nil {
 		return nil
@@ -173,34 +199,50 @@ func (c *Cell) IsBlank() bool {
 // End returns the Unix ms from which Winner finds nothing, if nobody writes to
 // the cell: Forever, or 0 where it finds nothing at any time.
 func (c *Cell) End() int64 {
-	v := c.newest()
-	switch {
-	case v == nil:
+	if c == nil {
 		return 0
-	case v.Kind() != String:
-		return c.Collection.end(v.Kind())
-	case v.Flags&Tombstone == 0 && v.Expiry == 0:
-		return Forever
 	}
-	end := int64(0)
-	if v.Flags&Tombstone == 0 {
-		end = max(v.Expiry, 1)
-	}
-	for len(c.Contributions) > 0 {
-		if _, more := c.unseenIncrements(v, max(end, LongAgo)); !more {
-			break
-		}
-		if end = c.nextEnd(end); end == Forever {
-			break // increments outlive all versions
+	return max(c.endOfNewest(), c.endOfKept())
+}
+
+// endOfKept returns when the last [Kept] version expires: Forever, or 0 if there is none.
+func (c *Cell) endOfKept() (end int64) {
+	for i := range c.Versions {
+		if v := &c.Versions[i]; v.Rule == Kept {
+			end = max(end, c.endOf(v))
 		}
 	}
 	return end
 }
 
+// endOfNewest is End for the newest version and the increments.
+func (c *Cell) endOfNewest() int64 {
+	v := c.newest()
+	end := c.endOf(v)
+	for v.Kind() == String && end != Forever && len(c.Contributions) > 0 {
+		if _, more := c.unseenIncrements(v, max(end, LongAgo)); !more {
+			break
+		}
+		end = c.nextEnd(end)
+	}
+	return end
+}
+
+// Succession returns the Unix ms after now at which the sibling that plain reads see expires, and a [Kept] one takes
+// its place; 0: that does not happen.
+func (c *Cell) Succession(now int64) int64 {
+	if c != nil && len(c.Versions) > 1 {
+		if end := c.endOf(c.current(now)); now < end && end < c.endOfKept() {
+			return end
+		}
+	}
+	return 0
+}
+
 // ExpiryOf returns the expiry of one of a string's siblings at the Unix time now, in ms; 0: never.
 func (c *Cell) ExpiryOf(s Sibling, now int64) int64 {
 	if s.Version.Dead(now) || c.hasContributions() && len(c.Versions) > 1 && s.Version == c.newest() {
-		return c.End() % Forever // increments may outlive the version
+		return c.endOfNewest() % Forever // increments may outlive the version
 	}
 	return s.Version.Expiry
 }
@@ -208,7 +250,7 @@ func (c *Cell) ExpiryOf(s Sibling, now int64) int64 {
 // KeyEnd is End if the expiries of a hash's fields are ignored: when the key itself expires.
 func (c *Cell) KeyEnd() int64 {
 	if c.Kind() == Hash {
-		return c.keyEnd(Hash)
+		return max(c.keyEnd(Hash), c.endOfKept())
 	}
 	return c.End()
 }

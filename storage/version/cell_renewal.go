@@ -37,7 +37,11 @@ func (c *Cell) Renew(m Mint, expiry int64, bare bool) (next *Cell, delta Mergeab
 		// The string hides a collection that would outlive it.
 		// The new version takes the old timestamp, so that concurrent writes win against it.
 		m.Time = cmp.Or(winner.Version.Time, m.Time)
-		return c.Put(m, Write{Value: winner.Value, Expiry: expiry})
+		siblings := c.Carry(winner, m.Now)
+		for i := range siblings {
+			siblings[i].Expiry = expiry
+		}
+		return c.Put(m, Write{Value: winner.Value, Expiry: expiry, Siblings: siblings})
 	case !bare && isWhole:
 		delta = whole
 	}

@@ -14,6 +14,8 @@ type Write struct {
 	Expiry        int64    // Unix ms; 0: never
 	Context       *Context // the writer's causal context; nil: everything in the cell
 	CounterFields *Cell    // with a collection's context: its counter fields as the writer had seen them, if known
+	// Siblings are written as concurrent versions, in place of Value and Expiry; nil: there is only Value.
+	Siblings Carried
 }
 
 // Put writes a value or a tombstone under a new dot. It returns the new cell, the delta that
@@ -26,6 +28,10 @@ func (c *Cell) Put(m Mint, w Write) (next *Cell, delta Mergeable, dot vclock.Dot
 		seen = *w.Context
 	} else if seen = c.Context(); m.FillGaps {
 		seen = seen.FillGaps(m.HighWater)
+	}
+	if w.Siblings != nil {
+		newest := w.Siblings.Newest()
+		w.Value, w.Expiry, m.Rule = newest.Value, newest.Expiry, newest.rule(m.Rule)
 	}
 	if dot, err = m.next(max(c.Highest(m.Actor), seen.Past.Highest(m.Actor))); err != nil {
 		return nil, Mergeable{}, vclock.Dot{}, err
@@ -42,6 +48,12 @@ func (c *Cell) Put(m Mint, w Write) (next *Cell, delta Mergeable, dot vclock.Dot
 	} else {
 		v.Past = seen.Past.DropOldTimes()
 		delta = Mergeable{c.replaceCollection(m, v, seen.Missing, w)}
+	}
+	if len(w.Siblings) > 1 {
+		if delta, err = delta.withOlder(m, &v, w.Siblings.Older()); err != nil {
+			return nil, Mergeable{}, vclock.Dot{}, err
+		}
+		return c.Apply(delta), delta, dot, nil
 	}
 	next = c.Apply(delta)
 	if c != nil && m.MaxSiblings > 0 && len(next.Versions) > max(m.MaxSiblings, len(c.Versions)) {

@@ -24,7 +24,7 @@ type Edit struct {
 	// Sweep is like OnlyExpired for the fields that it frees ([Stable.Frees]).
 	Sweep *Stable
 
-	// Rule is that of the values which the edit sets: LastWriter, Greater or Less.
+	// Rule is that of the values which the edit sets: LastWriter, Greater, Less or Kept.
 	Rule Rule
 	// ExpiryIsFinal says that no other replica has extended an expiry, so what has expired can go.
 	ExpiryIsFinal bool

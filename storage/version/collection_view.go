@@ -229,7 +229,7 @@ func (v View) Scan(cursor uint64, count int, fn func(name, value []byte)) (next 
 func (v View) Page(from []byte, size int) (fields []FieldChange, next []byte) {
 	visit := func(f *Field) bool {
 		if value, ok := f.value(v.visibility()); ok {
-			fields = append(fields, FieldChange{Name: f.Name[1:], Value: value, Expiry: v.ExpiryOf(f)})
+			fields = append(fields, FieldChange{Name: f.Name[1:], Value: value, Expiry: v.ExpiryOf(f), Siblings: v.CarryOf(f)})
 		}
 		if size -= f.size() + FieldOverhead; size <= 0 {
 			next = append(f.AppendPosition(nil), 0)

@@ -41,6 +41,10 @@ func (c *Cell) Edit(m Mint, e Edit) (next *Cell, delta Mergeable, dot vclock.Dot
 	}
 	known := c.Context()
 	v := Version{Dot: dot, Past: known.Past.DropOldTimes(), Time: m.Time, Flags: e.Kind.flags(), Seen: known.Seen}
+	spare, err := v.reserveDots(m, e.mostSiblings()-1)
+	if dot = v.Dot; err != nil {
+		return nil, Mergeable{}, vclock.Dot{}, err
+	}
 	gen, write := nextGeneration(c.expiry(), m, alive)
 	if e.Expires {
 		gen.End, write = e.Expiry, true
@@ -49,7 +53,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next *Cell, delta Mergeable, dot vclock.Dot
 			gen, write = c.lastGeneration(m.Now)
 		}
 	}
-	if alive && len(e.Changes) == 1 && !e.Expires && e.Rule == LastWriter {
+	if alive && len(e.Changes) == 1 && !e.Expires && e.Rule == LastWriter && spare == nil {
 		if next = c.afterSet(&v, was.field(e.Changes[0].Name), &e.Changes[0]); next != nil {
 			return next, Mergeable{next}, dot, nil
 		}
@@ -82,15 +86,15 @@ func (c *Cell) Edit(m Mint, e Edit) (next *Cell, delta Mergeable, dot vclock.Dot
 	}
 	slices.SortFunc(changes, func(f, g Field) int { return compareFields(&f, &g) })
 	quick := false
-	if partial {
+	if partial && spare == nil {
 		next, quick = c.afterEdit(&v, changes)
 	}
 	switch {
 	case quick && len(next.enc) <= maxFullStateBytes && next.counters == 0:
 		delta = Mergeable{next}
 	case partial:
-		// In the fields that it does not name, the delta has observed only its own dot.
-		delta = Mergeable{newEdited(v, Collection{Fields: changes, Missing: v.Past, IsDelta: true})}
+		// In the fields that it does not name, the delta has observed only its own dots.
+		delta = Mergeable{newEdited(v, Collection{Fields: changes, Missing: v.Past.Without(spare), IsDelta: true})}
 	default:
 		delta = Mergeable{c.replaceAll(v, changes, known.Missing, Write{})}
 	}
@@ -140,6 +144,8 @@ func (c *Cell) changeField(e *Edit, change *FieldChange, v *Version, observed vc
 		f.Live = had.renewals(v.Dot, change.expiry(), s)
 	case change.KeepValue && partial:
 		return had.expiredRemoval(e, v, past, s)
+	case change.Siblings != nil:
+		return had.reset(v, past, seen, change.Siblings.fieldVersions(v)...)
 	case change.Value != nil:
 		value := FieldVersion{Dot: v.Dot, Time: v.Time, Value: change.Value, Expiry: change.expiry(), extra: ruleExtras[e.Rule]}
 		if change.KeepExpiry && exists {

@@ -91,7 +91,7 @@ func (c *Cell) wasReset(t *Contribution, m Mint) bool {
 		return false
 	}
 	hasDeleted := func(v Version) bool { return v.Dead(m.Now) && findSeen(v.Seen, t.Actor).Count >= t.Count }
-	return c.hasContributionExpired(t, c.newest(), m.Now) || slices.ContainsFunc(c.Versions, hasDeleted)
+	return c.hasContributionExpired(t, c.current(m.Now), m.Now) || slices.ContainsFunc(c.Versions, hasDeleted)
 }
 
 // nextContribution returns m.Actor's contribution after one more increment, applied on base.

@@ -69,6 +69,8 @@
 //	head*.go              heads, their merges, and the [Projection] that a command loads into one
 //	transfer.go           merges another replica's copy, span by span
 //
+// carry.go takes the siblings of a string or a field to another key.
+//
 // The other forms are in excerpt*.go and summary.go.
 //
 // The codecs can be read last: codec.go draws the layout, and codec_*.go write and read it.

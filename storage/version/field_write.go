@@ -23,6 +23,9 @@ type FieldChange struct {
 
 	// Expiry is when the field of a hash expires, in Unix ms; 0: never. Add keeps the expiry.
 	Expiry int64
+	// Siblings are stored as concurrent versions, in place of Value and Expiry, which are what plain reads see of
+	// them; nil: there is only Value.
+	Siblings Carried
 	// KeepExpiry sets Value, and keeps the field's expiry instead.
 	KeepExpiry bool
 	// KeepValue sets only Expiry. A field that does not exist stays absent, and is freed if it has expired.
@@ -146,11 +149,11 @@ func (f *Field) removal(v *Version, past vclock.DotSet, seen []SeenContribution)
 	return delta
 }
 
-// reset returns the delta of the write v, which replaces the field by a value. It removes the increments in seen
-// rather than only hide them behind the value, because a sibling may win.
-func (f *Field) reset(v *Version, past vclock.DotSet, seen []SeenContribution, value FieldVersion) Field {
+// reset returns the delta of the write v, which replaces the field by values. It removes the increments in seen
+// rather than only hide them behind a value, because a sibling may win.
+func (f *Field) reset(v *Version, past vclock.DotSet, seen []SeenContribution, values ...FieldVersion) Field {
 	delta := f.removal(v, past, seen)
-	delta.addVersions([]FieldVersion{value})
+	delta.addVersions(values)
 	return delta
 }
 

@@ -59,6 +59,9 @@ const (
 	// expires last stands for them.
 	BitUnion
 	SketchUnion
+	// Kept is Reset for a value of DPUT, from format 9 on. No dead sibling hides it (invariant: no dropped sibling).
+	// A value of SET lacks it, or else an uncertain SET would return after the DEL that has followed it.
+	Kept
 	knownRules
 )
 

@@ -16,7 +16,7 @@ func TestShutdown(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	c.n(1).do("SET", "k", "v")
-	if _, err := c.n(2).try("SHUTDOWN", "SAVE", "NOW"); err == nil || strings.HasPrefix(err.Error(), "ERR") {
+	if _, err := c.n(2).try("SHUTDOWN", "NOW"); err == nil || strings.HasPrefix(err.Error(), "ERR") {
 		t.Errorf("SHUTDOWN answers, with %v", err)
 	}
 	if code := c.n(2).wait(); code != 0 {

@@ -70,9 +70,9 @@ func TestBackupToS3(t *testing.T) {
 	n1.do("SET", "later", "v")
 	save := "s3://bucket/PREFIX -a " + n1.addr()
 	wantSummary(t, backUp("KEYID", "s3cret", save), "101 keys")
-	wantSummary(t, backUp("KEYID", "s3cret", "s3://bucket/PREFIX --verify"), "Verified the existing backup", "101 keys")
+	wantSummary(t, backUp("KEYID", "s3cret", "s3://bucket/PREFIX --verify-only"), "Verified the existing backup", "101 keys")
 	wantFailure(t, "with a wrong secret", backUp("KEYID", "mistaken", save), "no backup was made", "AWS_SECRET_ACCESS_KEY")
 	wantFailure(t, "with a wrong key", backUp("OTHER", "s3cret", save), "no backup was made", "AWS_ACCESS_KEY_ID")
-	wantFailure(t, "in a wrong bucket", backUp("KEYID", "s3cret", "s3://other --verify"), "no such bucket")
-	wantFailure(t, "of a missing object", backUp("KEYID", "s3cret", "s3://bucket/b.rdb --verify"), "no such object")
+	wantFailure(t, "in a wrong bucket", backUp("KEYID", "s3cret", "s3://other --verify-only"), "no such bucket")
+	wantFailure(t, "of a missing object", backUp("KEYID", "s3cret", "s3://bucket/b.rdb --verify-only"), "no such object")
 }

@@ -93,7 +93,7 @@ func TestBackup(t *testing.T) {
 		"3 keys (1 with an expiry), 1 function library", "db0: 2; db15: 1", "  one moment")
 	file := filepath.Join(backups, wantFiles(t, backups, 1)[0].Name())
 	mustRun(t, "RDB looks OK", needClient(t, "redis-check-rdb"), file)
-	wantSummary(t, runPasted(t, dir, "dynaring backup - -a "+n1.addr()+" | gzip | dynaring backup - --verify"), "Verified", "3 keys")
+	wantSummary(t, runPasted(t, dir, "dynaring backup - -a "+n1.addr()+" | gzip | dynaring backup - --verify-only"), "Verified", "3 keys")
 
 	n1.runTool(0, "cluster settled --wait 50s") // n1 has all keys
 	c.n(3).kill()
@@ -111,8 +111,8 @@ func TestBackup(t *testing.T) {
 	}
 	wantPartial(dynaring(t, "backup", file, "-a", n1.addr(), "--partial", "--verify"))
 	partial, target := filepath.Join(backups, "partial-"+filepath.Base(file)), startCluster(t, 1).n(1)
-	wantPartial(dynaring(t, "backup", partial, "--verify"))
-	wantSummary(t, dynaring(t, "backup", file, "--verify"), "  one moment")
+	wantPartial(dynaring(t, "backup", partial, "--verify-only"))
+	wantSummary(t, dynaring(t, "backup", file, "--verify-only"), "  one moment")
 	wantFailure(t, "a partial backup", dynaring(t, "restore", partial, "-a", target.addr()), "nothing was restored", "0-16383", "--partial")
 	target.want("0", "DBSIZE")
 	wantPartial(dynaring(t, "restore", partial, "-a", target.addr(), "--partial"))
@@ -128,7 +128,7 @@ func TestBackupWithoutRoom(t *testing.T) {
 	wantFailure(t, "beyond a quota", runPasted(t, dir, "ulimit -f 500; "+backUp+" b.rdb"), "no backup was made: cannot write b.rdb")
 	wantFailure(t, "into a closed pipe", runPasted(t, dir, backUp+" - | true"), "no backup was made", "broken pipe")
 	wantFiles(t, dir, 1)
-	wantSummary(t, runPasted(t, dir, "dynaring backup b.rdb --verify"), "20 keys")
+	wantSummary(t, runPasted(t, dir, "dynaring backup b.rdb --verify-only"), "20 keys")
 }
 
 // holdTransfers returns the address of a proxy to a node. It passes on only the first megabyte

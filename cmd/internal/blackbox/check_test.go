@@ -156,18 +156,6 @@ func (c *checker) cart(end []string) {
 	}
 }
 
-// withUncertainAcks marks the requests that were acknowledged between from and to as uncertain: all
-// nodes died just after they had acknowledged them from memory.
-func withUncertainAcks(ops []op, from, to time.Duration) []op {
-	out := slices.Clone(ops)
-	for i := range out {
-		if out[i].outcome == acked && out[i].end >= from && out[i].start <= to {
-			out[i].outcome = uncertain
-		}
-	}
-	return out
-}
-
 // withRetries returns a history in which clients may have retried the requests that were in flight
 // when a node died, as some clients do. Such a request ran once or twice, and the second time
 // there was nothing left to delete.
@@ -240,9 +228,5 @@ func TestCheck(t *testing.T) {
 	deleted := []op{do(set, "r", "1", acked), do(del, "r", "", refused)}
 	if broken := check(withRetries(deleted, deleted[1].start, deleted[1].end), nil); len(broken) > 0 {
 		t.Errorf("what was perhaps deleted twice: %q", broken)
-	}
-	ops := []op{do(set, "r", "1", acked), do(set, "r", "2", acked)}
-	if broken := check(withUncertainAcks(ops, ops[1].start, ops[1].end), finalState{"r": {"1"}}); len(broken) > 0 {
-		t.Errorf("a write that may be lost: %q", broken)
 	}
 }

@@ -225,7 +225,7 @@ func TestClientCertificatesAreRenewed(t *testing.T) {
 	s.args, s.client = []string{"serve", "--name", s.name, "--data-dir", s.dataDir(), "--config", conf}, first.client(t, s.addr())
 	s.start()
 	s.waitForReply("^OK$", "SET", "k", "v")
-	s.wantLogged("tls-prefer-server-ciphers does not do here")
+	s.wantLogged("tls-prefer-server-ciphers")
 	id := s.do("CLIENT", "ID")
 	wantServed := func(when string, served, refused clientCerts) {
 		t.Helper()

@@ -123,21 +123,3 @@ func TestForkKeepsUsers(t *testing.T) {
 	staging.n(2).changeUsers("SETUSER", "tester")
 	staging.wantClusterUsers("alice default tester")
 }
-
-// TestRequirePassOutlivesResetPass: the node's own password is not the cluster's to remove, and the
-// log says so.
-func TestRequirePassOutlivesResetPass(t *testing.T) {
-	t.Parallel()
-	s := newServer(t, "n1", freePorts(t, 1), "--requirepass", "own")
-	s.pass = "own"
-	s.start()
-	s.wantReady("ok", "")
-	const warning = "does not remove --requirepass"
-	s.changeUsers("SETUSER", "default", ">shared")
-	if strings.Contains(s.log(), warning) {
-		t.Error("adding a password causes the warning")
-	}
-	s.changeUsers("SETUSER", "default", "resetpass")
-	s.awaitLogged(warning)
-	s.awaitLogin("default", "own", "OK")
-}

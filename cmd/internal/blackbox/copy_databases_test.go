@@ -56,7 +56,7 @@ func TestFollowChosenDatabases(t *testing.T) {
 			run.waitUntilEqual()
 			send("SELECT 0", "MOVE moved 2", "COPY copied copied DB 2", "FLUSHDB", "SELECT 2", "MOVE leaves 0", "SWAPDB 0 1")
 			wantKeys("0:own 2:copied 2:moved 2:visits 15:last")
-			send("FLUSHALL", "SET visit 8")
+			run = run.erase(func() { send("FLUSHALL", "SET visit 8") })
 			wantKeys("0:own 2:visit")
 			send("RENAME visit visits", "SELECT 0")
 			wantKeys("0:own 2:visits")
@@ -94,17 +94,14 @@ func listKeys(t *testing.T, r *redisServer) string {
 // TestFollowWithoutFlush empties all databases of a target that has no command for that.
 func TestFollowWithoutFlush(t *testing.T) {
 	t.Parallel()
-	from := startMaster(t, "--min-replicas-max-lag", "100")
+	from := startMaster(t)
 	to := startRedisServer(t, without("FLUSHALL", "FLUSHDB", "KEYS")...)
 	from.do("SET a 1", "SELECT 15", "SET b 1")
 	run := startCopy(t, from.addr, to.addr, "--follow")
-	run.waitUntilEqual()
-	from.do("FLUSHALL", "SET c 1")
+	run = run.erase(func() { from.do("FLUSHALL", "SET c 1") })
 	to.waitForKey("c")
-	from.do("SWAPDB 0 1") // a full resync
+	run = run.erase(func() { from.do("SWAPDB 0 1") }) // a full resync
 	waitUntilSame(t, "SWAPDB", from.addr, to.addr)
-	from.do("CONFIG SET min-replicas-to-write 1")
-	run.waitFor("counts this copy as a replica for min-replicas-to-write")
 	run.finish()
 	if got := listKeys(t, to); got != "1:c" {
 		t.Errorf("the target has %s", got)

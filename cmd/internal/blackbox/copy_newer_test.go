@@ -2,7 +2,9 @@ package blackbox
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -166,15 +168,31 @@ func TestBackupsKeepWhatRedis70Lacks(t *testing.T) {
 	wantContents(t, node, keyContents(t, startRelease(t, fidelity.Redis8, "--dir", dirs["12"]).rdb))
 }
 
-func TestScheduledBackupsInTheNewerForm(t *testing.T) {
+// Every kind of backup has the oldest RDB version that can express the expiries of its fields.
+func TestBackupsTakeTheVersionThatTheirFieldsNeed(t *testing.T) {
 	t.Parallel()
-	folder := t.TempDir()
-	node := startCluster(t, 1, "--backup-to", folder, "--backup-schedule", "off", "--backup-rdb-version", "12").n(1)
-	node.do("HSETEX", "h", "EX", 9000, "FIELDS", 1, "f", "v")
-	node.saveMoment()
-	files := ownBackups(folder)
-	loaded := startRelease(t, fidelity.Redis8, "--dir", folder, "--dbfilename", filepath.Base(files[len(files)-1]))
-	wantContents(t, node, keyContents(t, loaded.rdb))
+	folder, dump, file := t.TempDir(), filepath.Join(t.TempDir(), "dump.rdb"), filepath.Join(t.TempDir(), "b.rdb")
+	scheduling := startCluster(t, 1, "--backup-to", folder, "--backup-schedule", "off").n(1)
+	saving := startCluster(t, 1, "--save-to", dump).n(1)
+	for _, step := range []struct{ command, magic string }{
+		{"HSET h f v", "REDIS0010"},
+		{"EXPIRE h 90000", "REDIS0010"},
+		{"HEXPIRE h 9000 FIELDS 1 f", "REDIS0012"},
+		{"HPERSIST h FIELDS 1 f", "REDIS0010"},
+		{"HSETEX h EX 9000 FIELDS 1 g v", "REDIS0012"},
+	} {
+		scheduling.do(words(step.command)...)
+		saving.do(words(step.command)...)
+		scheduling.saveMoment()
+		saving.do("SAVE")
+		wantSummary(t, dynaring(t, "backup", file, "-a", saving.addr()), "1 key")
+		for _, path := range []string{slices.Max(ownBackups(folder)), dump, file} {
+			if data, err := os.ReadFile(path); !strings.HasPrefix(string(data), step.magic) {
+				t.Errorf("after %s, %s begins with %.9q: %v", step.command, path, data, err)
+			}
+		}
+	}
+	wantContents(t, saving, keyContents(t, startRelease(t, fidelity.Redis8, "--dir", filepath.Dir(dump)).rdb))
 }
 
 // Idempotent IDs come from Redis by PSYNC, outlast the nodes that stored them, and go back.

@@ -212,16 +212,17 @@ func TestFollowServerWideCommands(t *testing.T) {
 	if err := from.rdb(0).FunctionLoad(t.Context(), libraryCode).Err(); err != nil {
 		t.Fatal(err)
 	}
+	from.do("SET a 1", "SELECT 15", "SET b 1", "COPY b c DB 2", "HINCRBY unknown f 1")
+	run.waitFor("the target refuses HINCRBY")
+	from.do("SELECT 3", "FLUSHDB", "SWAPDB 0 2") // neither empties a database of the target
+	waitUntilSame(t, "SWAPDB", from.addr, to.addr)
 	for _, commands := range [][]string{
-		{"SET a 1", "SELECT 15", "SET b 1", "COPY b c DB 2", "HINCRBY unknown f 1"},
 		{"SELECT 15", "MULTI", "FLUSHDB", "INCR b", "EXEC"},
-		{"SWAPDB 0 2"},
 		{"FLUSHALL", "SADD s a b c", "SPOP s", "FUNCTION DELETE lib"},
 	} {
-		from.do(commands...)
+		run = run.erase(func() { from.do(commands...) })
 		waitUntilSame(t, commands[len(commands)-1], from.addr, to.addr)
 	}
-	run.waitFor("the target refuses HINCRBY")
 
 	writer := from.rdb(0).Conn()
 	defer writer.Close()

@@ -36,7 +36,8 @@ func TestFollowKeepsWhatTheSourceHasLost(t *testing.T) {
 			waitUntilSame(t, "the last writes", from.addr, to.addr)
 
 			if c.betweenRuns {
-				run.kill()
+				writer := from.rdb(0)
+				wantFailure(t, "while the source is written to", run.interruptDuring(func() { writer.Incr(t.Context(), "busy") }), "NOT caught up")
 			}
 			from.kill()
 			from.start()

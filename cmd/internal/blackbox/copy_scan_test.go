@@ -39,14 +39,20 @@ func TestFollowByScan(t *testing.T) {
 		"XREADGROUP GROUP g ann STREAMS stream >", "XACK stream g 1-1", "XCLAIM stream g bob 0 2-1",
 		"XGROUP DELCONSUMER stream g bob", "XGROUP SETID stream g 0", "XGROUP DESTROY stream g", "XSETID stream 9-9", "XGROUP CREATE stream h 0",
 	}
-	follow := func(t *testing.T, from string, source func(db int) *redis.Client, more ...string) {
+	follow := func(t *testing.T, from string, source func(db int) *redis.Client, erasing ...string) {
 		to := startRedisServer(t)
 		sendAll(t, source(0), "SET n 1", "RPUSH list a b", "HSET hash f v", "SADD set m",
 			"XADD stream 1-1 f v", "XADD stream 2-1 f v", "XGROUP CREATE stream g 0")
 		run := startCopy(t, from, to.addr, "--follow", "--method", "scan")
 		run.waitUntilEqual()
-		for _, command := range slices.Concat(changes, more, []string{"FLUSHDB"}) {
+		for _, command := range changes {
 			sendAll(t, source(0), command)
+			waitUntilSame(t, command, from, to.addr)
+		}
+		for _, command := range append(erasing, "FLUSHDB") {
+			sendAll(t, source(0), "MSET a 1 b 1 c 1")
+			waitUntilSame(t, "MSET", from, to.addr)
+			run = run.erase(func() { sendAll(t, source(0), command) })
 			waitUntilSame(t, command, from, to.addr)
 		}
 		if err := source(0).FunctionLoad(t.Context(), libraryCode).Err(); err != nil {

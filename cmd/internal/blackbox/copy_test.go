@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -167,6 +168,17 @@ func (c *runningCopy) interruptDuring(work func()) outcome {
 func (c *runningCopy) wait() outcome {
 	_ = c.cmd.Wait() // the exit code tells
 	return outcome{stderr: c.printed(), code: c.cmd.ProcessState.ExitCode()}
+}
+
+// erase sends commands that empty a database of the source when the two are equal. The copy has to
+// stop at that, and is run again with --replace.
+func (c *runningCopy) erase(send func()) *runningCopy {
+	c.t.Helper()
+	c.waitUntilEqual()
+	send()
+	c.waitFor("dynaring: ")
+	wantFailure(c.t, "after the source has lost its keys", c.wait(), "after the two were equal", "--replace")
+	return startCopy(c.t, append(slices.Clone(c.cmd.Args[2:]), "--replace")...)
 }
 
 // finish ends a copy as the manual says, once the writers are stopped.

@@ -131,20 +131,19 @@ func TestNodeFrozen(t *testing.T) {
 	c.audit(l.h.sorted())
 }
 
-// TestAllKilled: kill -9 of all nodes at once, also with the loss of a disk.
+// TestAllKilled: kill -9 of all nodes at once, also with the loss of a disk. No mode loses a write.
 func TestAllKilled(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		durability string
 		wiped      bool
-		forgets    bool // writes of the last second, acknowledged from memory, may be lost
 		long       bool // for make release-check: the other cases cover the same
 	}{
-		{"always", false, false, true},
-		{"always", true, false, false},
-		{"one", false, false, false},
-		{"one", true, true, true},
-		{"interval", false, true, false},
+		{"always", false, true},
+		{"always", true, false},
+		{"one", false, false},
+		{"one", true, true},
+		{"interval", false, false},
 	} {
 		name := c.durability
 		if c.wiped {
@@ -155,16 +154,15 @@ func TestAllKilled(t *testing.T) {
 			if c.long {
 				testenv.Long(t)
 			}
-			allKilled(t, c.durability, c.wiped, c.forgets)
+			allKilled(t, c.durability, c.wiped)
 		})
 	}
 }
 
-func allKilled(t *testing.T, durability string, wiped, forgets bool) {
+func allKilled(t *testing.T, durability string, wiped bool) {
 	c := startLab(t, 3, "--durability", durability)
 	l := startLoad(t, c)
-	l.during("before", 2*syncedWithin)
-	killed := l.h.since()
+	l.during("before", 3*time.Second)
 	for _, s := range c.nodes {
 		s.signal(syscall.SIGKILL)
 	}
@@ -179,13 +177,5 @@ func allKilled(t *testing.T, durability string, wiped, forgets bool) {
 		s.start()
 	}
 	c.settle()
-	ops := l.h.sorted()
-	if forgets {
-		ops = withUncertainAcks(ops, killed-syncedWithin, never)
-	}
-	c.audit(ops)
+	c.audit(l.h.sorted())
 }
-
-// syncedWithin bounds the time until a write that was acknowledged from memory is synced: one
-// second, plus the sync itself.
-const syncedWithin = 1500 * time.Millisecond

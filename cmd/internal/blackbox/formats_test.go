@@ -32,7 +32,7 @@ var olderFormats = []struct {
 }
 
 // newestFormat is the format that this program writes.
-const newestFormat = 8
+const newestFormat = 9
 
 // features is what a release can store. Each includes those before it.
 type features int

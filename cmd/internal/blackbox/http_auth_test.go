@@ -92,8 +92,8 @@ func TestHTTPAuthBeforeUsersAreKnown(t *testing.T) {
 	anybody.want(t, "/metrics", http.StatusServiceUnavailable, "users")
 }
 
-// TestHTTPWithoutAuth: without the setting, a password for clients closes no route, and no route
-// shows it.
+// TestHTTPWithoutAuth: without the setting, a password for clients closes only the profiles, and no
+// route shows it.
 func TestHTTPWithoutAuth(t *testing.T) {
 	t.Parallel()
 	s := startGuarded(t)
@@ -101,9 +101,11 @@ func TestHTTPWithoutAuth(t *testing.T) {
 	anybody := httpCaller{base: "http://" + s.httpAddr()}
 	anybody.want(t, "/ready", http.StatusOK, `"node":"n1"`)
 	anybody.want(t, "/metrics", http.StatusOK, `dynaring_unauthenticated_connections{port="client"}`)
-	anybody.want(t, "/debug/pprof/profile?seconds=1", http.StatusOK, "")
-	anybody.want(t, "/debug/pprof/trace?seconds=0.1", http.StatusOK, "")
-	anybody.want(t, "/debug/pprof/cmdline", http.StatusNotFound, "Unknown profile")
+	anybody.want(t, "/debug/pprof/heap", http.StatusUnauthorized, "")
+	owner := httpCaller{base: "http://default:secret@" + s.httpAddr()}
+	owner.want(t, "/debug/pprof/profile?seconds=1", http.StatusOK, "")
+	owner.want(t, "/debug/pprof/trace?seconds=0.1", http.StatusOK, "")
+	owner.want(t, "/debug/pprof/cmdline", http.StatusNotFound, "Unknown profile")
 }
 
 // startOnAllPorts starts a node with a password and --http-auth. The three ports behind its own are

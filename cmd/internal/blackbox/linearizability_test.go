@@ -33,7 +33,7 @@ func checkAllPorts(t *testing.T, mixes []linearize.Mix, args ...string) {
 	schedule(t, alone) // a node that others starve is ejected, and the cluster is then not healthy
 	c := newSentinelCluster(t)
 	for _, s := range c.nodes {
-		s.args = append(s.args, args...)
+		s.args = slices.Concat(s.args, args, []string{"--redis-config", "replica-read-only no"})
 	}
 	c.found()
 	eventually(t, "the cluster settles", c.n(1).settled)

@@ -157,7 +157,7 @@ func TestLocal(t *testing.T) {
 func TestLocalSites(t *testing.T) {
 	t.Parallel()
 	const delay = 40 * time.Millisecond
-	l := startLocal(t, "--sites", "2", "--nodes", "2", "--site-delay", delay.String())
+	l := startLocal(t, "--sites", "2", "--home", "none", "--nodes", "2", "--site-delay", delay.String())
 	if err := l.says(fmt.Sprintf("west      127.0.0.1:%d, 127.0.0.1:%d\n", l.port+2, l.port+3)); err != nil {
 		t.Error(err)
 	}

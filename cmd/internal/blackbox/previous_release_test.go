@@ -17,9 +17,9 @@ const previousFile = "cmd/internal/blackbox/testdata/previous"
 
 // The previous release, its data format and its peer protocol, and the protocol of this program.
 const (
-	previousRelease  = "0.13"
+	previousRelease  = "0.14"
 	previousFormat   = 8
-	previousProtocol = 8
+	previousProtocol = 9
 	newestProtocol   = previousProtocol + 1
 )
 

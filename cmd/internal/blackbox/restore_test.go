@@ -94,7 +94,12 @@ func wantContents(t *testing.T, s *server, want map[string]string) {
 // savedFile has the server write its dump.rdb, and returns the path.
 func (r *redisServer) savedFile() string {
 	r.do("SAVE")
-	return filepath.Join(r.rdb(0).ConfigGet(r.t.Context(), "dir").Val()["dir"], "dump.rdb")
+	return r.pathOf("dump.rdb")
+}
+
+// pathOf returns the path of a file in the server's dir.
+func (r *redisServer) pathOf(name string) string {
+	return filepath.Join(r.rdb(0).ConfigGet(r.t.Context(), "dir").Val()["dir"], name)
 }
 
 func (r *redisServer) awaitRewrite() {
@@ -246,7 +251,7 @@ func TestRestoreOfABackup(t *testing.T) {
 	}
 }
 
-// TestRestoreIntoAStricterCluster: a key with too many siblings gets its newest value, the default
+// TestRestoreIntoAStricterCluster: a key keeps more siblings than a client may write, the default
 // user keeps its password, and the bookkeeping of a copy stays behind.
 func TestRestoreIntoAStricterCluster(t *testing.T) {
 	t.Parallel()
@@ -255,12 +260,10 @@ func TestRestoreIntoAStricterCluster(t *testing.T) {
 	wantSummary(t, dynaring(t, "backup", dir, "-a", old.addr()), "Saved")
 
 	wantFailure(t, "a stray argument", dynaring(t, "restore", dir, "replace", "-a", n1.addr()), `unexpected argument "replace"`)
-	wantSummary(t, dynaring(t, "restore", dir, "-a", n1.addr()), "dynaring at "+n1.addr(), "only the newest value")
+	wantSummary(t, dynaring(t, "restore", dir, "-a", n1.addr()), "dynaring at "+n1.addr())
 	wantContents(t, n1, map[string]string{`0 "cart"`: "string -1 bread"})
-	same := startCluster(t, 1, "--max-siblings", "3").n(1)
-	wantSummary(t, dynaring(t, "restore", dir, "-a", same.addr()), "Restored")
-	if got := fmt.Sprint(same.do("DGET", "cart")); !strings.Contains(got, "milk") || !strings.Contains(got, "eggs") {
-		t.Errorf("a key at the limit has the siblings %s", got)
+	if got := fmt.Sprint(n1.do("DGET", "cart")); !strings.Contains(got, "milk") || !strings.Contains(got, "eggs") {
+		t.Errorf("a key beyond the limit has the siblings %s", got)
 	}
 
 	n1.changeUsers("SETUSER", "default", ">secret")
@@ -383,5 +386,30 @@ func TestReplayOfAnOddLog(t *testing.T) {
 	wantContents(t, n1, map[string]string{`0 "b"`: "string " + future + "000 1"})
 	if err := n1.hasUsers("default"); err != nil {
 		t.Error(err)
+	}
+}
+
+// The log of a master that has given slots away brings none of their keys back.
+func TestReplayOfAnAtomicSlotMigration(t *testing.T) {
+	t.Parallel()
+	from, taker := startRedis8Cluster(t, "--appendonly", "yes", "--appendfsync", "always")
+	from.do("SET b moves", "SET a stays") // the slots 3300 and 15495
+	taker.do("CLUSTER MIGRATION IMPORT 1 8000")
+	eventually(t, "the slots are trimmed", func() error {
+		log, err := os.ReadFile(from.pathOf("appendonlydir/appendonly.aof.1.incr.aof"))
+		if !strings.Contains(string(log), "TRIMSLOTS") {
+			return fmt.Errorf("the log is %q, %v", log, err)
+		}
+		return nil
+	})
+	from.do("SET {a}later 1")
+	for master, want := range map[*redisServer]string{from: "0:a 0:{a}later", taker: "0:b"} {
+		log := master.pathOf("appendonlydir")
+		master.kill()
+		n1 := startCluster(t, 1).n(1)
+		wantSummary(t, dynaring(t, "restore", log, "-a", n1.addr()))
+		if got := listKeys(t, &redisServer{t: t, addr: n1.addr()}); got != want {
+			t.Errorf("the cluster has %q, want %q", got, want)
+		}
 	}
 }

@@ -214,7 +214,9 @@ func TestDumpFileOfAReplacedRedis(t *testing.T) {
 	s.start()
 	s.awaitStatusText(0, `^All is well`)
 	s.do("SET", "after-the-move", "1")
-	s.do("BGSAVE")
+	if _, err := s.try("BGSAVE"); err == nil {
+		t.Error("BGSAVE succeeds without a destination")
+	}
 	if content, _ := os.ReadFile(dump); string(content) != old || s.saveInfo("rdb_last_bgsave_status") != "err" || s.saveInfo("rdb_saves") != "0" {
 		t.Errorf("the file has %q, and INFO says %v", content, s.do("INFO", "persistence"))
 	}
@@ -238,10 +240,10 @@ func TestDumpFileOfAReplacedRedis(t *testing.T) {
 	}
 	s.do("BGSAVE")
 	s.awaitSaveInfo("rdb_saves", "1")
-	wantSummary(t, dynaring(t, "backup", dump, "--verify"), "1 key")
+	wantSummary(t, dynaring(t, "backup", dump, "--verify-only"), "1 key")
 	s.do("SET", "later", "1")
 	s.do("SAVE")
-	wantSummary(t, dynaring(t, "backup", dump, "--verify"), "2 keys")
+	wantSummary(t, dynaring(t, "backup", dump, "--verify-only"), "2 keys")
 	if info, err := os.Stat(dump); err != nil || info.Mode() != 0o640 || s.saveInfo("rdb_last_bgsave_status") != "ok" {
 		t.Errorf("the file is %v, %v, and INFO says %v", info, err, s.do("INFO", "persistence"))
 	}

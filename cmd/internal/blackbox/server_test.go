@@ -130,8 +130,9 @@ func (s *server) alive() bool { return s.process == nil || s.process.State() == 
 // rdb returns a client of the node's plain view.
 func (s *server) rdb() *redis.Client {
 	if s.client == nil {
-		s.client = redis.NewClient(s.options())
-		s.t.Cleanup(func() { s.client.Close() })
+		client := redis.NewClient(s.options())
+		s.client = client
+		s.t.Cleanup(func() { client.Close() })
 	}
 	return s.client
 }

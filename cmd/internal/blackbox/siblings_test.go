@@ -184,7 +184,8 @@ func wantError(t *testing.T, err error, code string) {
 	}
 }
 
-// TestManySiblingsAreNamed: status and metrics name a key before its writes are refused, as text, and only to those who may read it.
+// TestManySiblingsAreNamed: the status names a key before its writes are refused, as text, and only to those who may
+// read it. Metrics that need no login give its slot.
 func TestManySiblingsAreNamed(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2, "--max-siblings", "12")
@@ -216,12 +217,11 @@ func TestManySiblingsAreNamed(t *testing.T) {
 	n1.do("DPUT", key, 3)
 	wantStatus(3, shown+" has 4 siblings")
 	wantStatus(3, `field "phones" of key "user" in database 0 has 3 siblings`)
-	wantLabel(shown)
 
 	hidden := fmt.Sprintf("a key in slot %v of database 0", n1.do("CLUSTER", "KEYSLOT", key))
+	wantLabel(hidden)
 	n2.do("ACL", "SETUSER", "default", "resetkeys", "~user")
 	wantStatus(3, hidden+" has 4 siblings")
-	wantLabel(hidden)
 
 	n2.do("ACL", "SETUSER", "default", "allkeys")
 	context, _ := n2.dget(key)

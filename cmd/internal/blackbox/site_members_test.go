@@ -13,7 +13,7 @@ import (
 func startSmallSites(t *testing.T, inWest int, args ...string) (east *server, west []*server) {
 	t.Helper()
 	east = startCluster(t, 1, args...).n(1)
-	east.changeSites("ADD", "west", "THIS", "east", "NODES", inWest)
+	east.changeSites("ADD", "west", "HOME", "none", "THIS", "east", "NODES", inWest)
 	for i := range inWest {
 		west = append(west, joining(east, fmt.Sprint("w", i+1), append([]string{"--site", "west"}, args...)...))
 	}

@@ -37,8 +37,8 @@ func TestOperatingSites(t *testing.T) {
 		eventually(t, command, func() error { return check(code, text, command) })
 	}
 
-	want(1, "nothing was changed", "site add west --this east")
-	want(1, "not complete yet", "site add west --this east --yes --wait 1ms")
+	want(1, "nothing was changed", "site add west --this east --home none")
+	want(1, "not complete yet", "site add west --this east --home none --yes --wait 1ms")
 	want(3, "0 of its 1 nodes have joined", "status")
 	want(1, "site west is loading", "settled")
 	west.start()

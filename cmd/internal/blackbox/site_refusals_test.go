@@ -24,14 +24,14 @@ func TestSiteRefusals(t *testing.T) {
 	}
 
 	// A site that never answers holds nothing up, and can be taken back.
-	east.changeSites("ADD", "north", "THIS", "east")
+	east.changeSites("ADD", "north", "HOME", "none", "THIS", "east")
 	east.waitForSite("north", "loading")
 	east.want("OK", "SET", "east1", "its own")
 	east.wantChangeRefused("is not active", "HOME", "north", "DATABASES", 1)
 	east.changeSites("REMOVE", "north")
 	east.waitForSite("north", "")
 
-	east.changeSites("ADD", "west")
+	east.changeSites("ADD", "west", "HOME", "none")
 	west := joining(east, "west1", "--site", "wets")
 	west.wantLogged("the cluster has no site wets, only east, west")
 	west.waitForError("LOADING", "GET", "east1")

@@ -61,7 +61,7 @@ func startEast(t *testing.T, args ...string) twoSites {
 // addWest returns when the second site serves.
 func (c twoSites) addWest() {
 	c.east.t.Helper()
-	c.east.n(1).changeSites("ADD", "west", "THIS", "east")
+	c.east.n(1).changeSites("ADD", "west", "HOME", "none", "THIS", "east")
 	for _, s := range c.west.nodes {
 		s.args = append(s.args, "--site", "west")
 		s.start()

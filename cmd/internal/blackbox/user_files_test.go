@@ -67,7 +67,7 @@ func (s *server) restartWithUsers(text string) {
 }
 
 // TestACLFile follows three nodes, each with its own copy of an ACL file: the seed, a new disk with
-// an outdated file, SIGHUP, ACL SAVE, ACL LOAD, a restart with a changed file, and its rollback.
+// an outdated file, SIGHUP, ACL SAVE, ACL LOAD, restarts with changed files, and new disks with an old one.
 func TestACLFile(t *testing.T) {
 	t.Parallel()
 	const users = "\ufeff# saved on Windows\r\nuser ann on >s3cret-a ~* +@all\r\nuser bob on >s3cret-b ~* +@all\r\n"
@@ -101,10 +101,9 @@ func TestACLFile(t *testing.T) {
 	c.n(1).do("ACL", "SAVE")
 	saved, err := os.ReadFile(file(1))
 	hash := func(password string) string { return fmt.Sprintf("#%x", sha256.Sum256([]byte(password))) }
-	if text := string(saved); err != nil || !strings.Contains(text, hash("s3cret-a")) || strings.Count(text, "#") != 1 || strings.Contains(text, "bob") {
+	if text := string(saved); err != nil || !strings.Contains(text, hash("s3cret-a")) || !strings.Contains(text, hash("s3cret-node")) || strings.Contains(text, "bob") {
 		t.Errorf("ACL SAVE has written %q, %v", text, err)
 	}
-	c.n(1).awaitLogged("ACL SAVE has written the default user as nopass")
 	saveText(t, file(1), "user cy on >s3cret-c +@all\nuser dee on >s3cret d\n")
 	if _, err := c.n(1).try("ACL", "LOAD"); !strings.HasPrefix(fmt.Sprint(err), "ERR users.acl:2: ") {
 		t.Errorf("ACL LOAD of a wrong file: %v", err)
@@ -122,13 +121,24 @@ func TestACLFile(t *testing.T) {
 	c.n(3).restartWithUsers("user cy on >s3cret-new +ping\n")
 	c.n(1).awaitLogin("cy", "s3cret-c", "WRONGPASS")
 	c.n(1).awaitStatus(0, "All is well")
-	c.n(3).restartWithUsers(loaded)
+	c.n(3).restartWithUsers("user default on nopass ~* &* +@all\n")
+	if code, last := c.n(3).wait(), lastLine(c.n(3).log()); code != 1 || !strings.Contains(last, "users.acl: it defines no users") {
+		t.Errorf("a node with an emptied file ends with exit code %d and %q", code, last)
+	}
+	onNewDisk := func() {
+		c.wipe(c.n(3))
+		saveText(t, file(3), loaded)
+		c.n(3).start()
+	}
+	onNewDisk()
 	c.n(1).awaitStatus(3, "the file of users at n3 is not applied: it was applied before")
 	c.n(3).awaitLogin("cy", "s3cret-new", "OK")
 	c.n(3).followAdvice("the file of users at n3 is not applied", "ACL", "SAVE")
-	c.n(3).restartWithUsers(loaded)
+	c.n(3).terminate()
+	onNewDisk()
 	c.n(3).followAdvice("the file of users at n3 is not applied", "ACL", "LOAD")
 	c.n(1).awaitLogin("cy", "s3cret-c", "OK")
+	c.n(1).awaitLogin("default", "guess", "WRONGPASS")
 	for _, s := range c.nodes {
 		if strings.Contains(s.log(), "s3cret") {
 			t.Errorf("%s has logged a password", s.name)

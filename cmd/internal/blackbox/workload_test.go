@@ -162,7 +162,6 @@ func TestLatencyAndLag(t *testing.T) {
 	n1.do("EVAL", "return 1", 0)
 	n1.do("DBSIZE")
 	n1.do("PUBLISH", "news", "none")
-	n1.do("SAVE") // syncs the log
 	for _, series := range []string{
 		`dynaring_command_duration_seconds_count{kind="read"}`, `dynaring_command_duration_seconds_sum{kind="write"}`,
 		`dynaring_command_duration_seconds_count{kind="script"}`, `dynaring_command_duration_seconds_count{kind="keyspace"}`,

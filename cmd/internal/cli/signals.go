@@ -45,9 +45,9 @@ func UntilSignal(ctx context.Context, say func(string)) (_ context.Context, stop
 				}
 				if ctx.Err() == nil {
 					asked = time.Now()
+					cancel() // first, because say may block
 					say(fmt.Sprintf("stopping, as asked by a signal (%v)", sig))
 				}
-				cancel()
 			}
 		}
 	}()

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -53,6 +54,10 @@ func TestDebian(t *testing.T) {
 	m.await("redis-cli BGSAVE; ls /var/backups/dynaring", `[^.].*\.rdb(\.gz)?`)
 	m.want("systemctl stop dynaring; mv /var/lib/dynaring/data /var/lib/dynaring/alone")
 
+	t.Log("wait for a port, and take Redis's place")
+	m.outlastTakenPort()
+	m.replaceRedis()
+
 	t.Log("join a cluster of three, as the configuration file says")
 	m.want(`sed -i -E '/^## A cluster/,/^## Placement/ s/^#([a-z-]+ = )/\1/
 			s/^cluster-secret = .*/cluster-secret = "0123456789abcdef"/; s/^requirepass = .*/requirepass = "first"/' /etc/dynaring/node.toml
@@ -85,6 +90,30 @@ func TestDebian(t *testing.T) {
 	m.want("stat -c %U /var/lib/dynaring/data/DYNARING; ls /var/backups/dynaring/*.rdb*", "dynaring")
 	m.want("apt-get install -y /later/*.deb; cd /var/lib/dynaring; mv data member; mv alone data; systemctl start dynaring")
 	m.await("redis-cli GET alone", "yes")
+}
+
+// outlastTakenPort starts the node while its port is taken, for more starts than systemd allows by default.
+func (m *machine) outlastTakenPort() {
+	m.t.Helper()
+	m.want("systemd-run --unit taken --socket-property ListenStream=127.0.0.1:6379 sleep infinity; systemctl start --no-block dynaring")
+	m.await("test $(systemctl show -P NRestarts dynaring) -gt 6")
+	m.want("systemctl stop taken.socket")
+	m.await("redis-cli PING", "PONG")
+	m.want("systemctl stop dynaring; rm -r /var/lib/dynaring/data")
+}
+
+// replaceRedis runs the node with the manual's lines for a redis.conf, which it must be able to rewrite.
+func (m *machine) replaceRedis() {
+	m.t.Helper()
+	lines := regexp.MustCompile(`(?s)\[Service\]\nUser=redis\n[^\x60]*`).FindString(readFile(m.t, repository+"/docs/guide/moving-from-redis.md"))
+	m.want(`install -d -o redis -g redis /etc/redis /var/lib/redis
+		printf 'dir /var/lib/redis\nunixsocket /run/redis/redis-server.sock\n' >/etc/redis/redis.conf
+		chown redis:adm /etc/redis/redis.conf; usermod -aG adm redis
+		mkdir /etc/systemd/system/dynaring.service.d; echo '` + lines + `' >/etc/systemd/system/dynaring.service.d/override.conf
+		systemctl daemon-reload; systemctl start dynaring`)
+	m.await(`printf 'CONFIG SET timeout 77\nCONFIG REWRITE\n' | redis-cli -s /run/redis/redis-server.sock
+		cat /etc/redis/redis.conf; stat -c %G /etc/redis/redis.conf`, "timeout 77", "adm")
+	m.want("systemctl stop dynaring; rm -r /etc/systemd/system/dynaring.service.d; systemctl daemon-reload")
 }
 
 // machine is a container with a network of its own, in which systemd is process 1.

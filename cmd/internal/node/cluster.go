@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy/sites"
 	"github.com/dynaring/dynaring/cmd/internal/node/membership"
+	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -68,7 +69,7 @@ func (c cluster) Members() int {
 // Loading reports whether the node cannot serve its data yet.
 func (c cluster) Loading() bool {
 	_, err := c.n.coordinator.Route(0, command.Reading)
-	return errors.Is(err, ring.ErrLoading) || errors.Is(err, route.ErrNotOwner)
+	return errors.Is(err, ring.ErrLoading) || errors.Is(err, route.ErrNotOwner) || c.n.phase.Preloading.Load()
 }
 
 // The remaining methods are implemented by the node's components.
@@ -85,6 +86,11 @@ func (c cluster) Reaches(member string) bool { return c.n.mesh.Reaches(member) }
 
 func (c cluster) IsPrompt(member string) bool { return c.n.mesh.IsPrompt(member) }
 func (c cluster) MayBeBypassed() bool         { return c.n.mesh.MayBeBypassed() }
+
+// HasEnded reports whether a member's address refuses connections. One without an address may be anywhere.
+func (c cluster) HasEnded(member string) bool {
+	return c.n.mesh.View().Members[member].PeerAddr != "" && c.n.mesh.Peers.Presence(member) == peer.Gone
+}
 
 func (c cluster) Send(member string, message []byte) broadcast.Answer {
 	return c.n.mesh.Send(member, message)
@@ -108,7 +114,9 @@ func (c cluster) Explain(ctx context.Context, key wire.Key, field []byte) (any, 
 func (c cluster) Peek(ctx context.Context, q admin.Peek) (any, error) {
 	return c.n.explainer.Peek(ctx, q)
 }
-func (c cluster) Backups(context.Context) (any, error) { return c.n.backups.Status().Reply(), nil }
+func (c cluster) Backups(_ context.Context, user *acl.User) (any, error) {
+	return status.RedactKeyNames(c.n.backups.Status().Reply(), user), nil
+}
 
 func (c cluster) Info() []admin.Section { return c.n.metrics.Info() }
 func (c cluster) Status(ctx context.Context, user *acl.User) (any, error) {

@@ -38,6 +38,8 @@ type Deps struct {
 	// Process gives clients access to what belongs to the process and not to the node: the log
 	// level and the configuration file.
 	Process admin.Process
+	// Preloader loads the first data, if this node founds a cluster; nil: no node of the cluster has any.
+	Preloader Preloader
 	// Notify sends a state to the process's supervisor, as sd_notify(3) does; nil: there is no
 	// supervisor.
 	Notify func(state string)

@@ -36,7 +36,7 @@ func (n *Node) serveHTTP(ctx context.Context) error {
 // newConsole builds the console, which reads the cluster as a client of the RESP server.
 func (n *Node) newConsole() *console.Console {
 	return console.New(console.Options{
-		Node: n.cfg.Name, Version: n.cfg.Version, Databases: n.cfg.Databases,
+		Node: n.cfg.Name, Version: n.cfg.Version, Databases: n.cfg.Databases, Site: n.siteAmongOthers,
 		Connect:   func(l login.Login, addr string) frame.Client { return n.resp.InProcessClient(l, addr) },
 		Condition: func() error { return n.health.Condition().Err() },
 		Access: access.Options{
@@ -45,6 +45,14 @@ func (n *Node) newConsole() *console.Console {
 		},
 		Logger: n.log.With("part", "console"),
 	})
+}
+
+// siteAmongOthers returns the name of the node's site; "" if the cluster has no other.
+func (n *Node) siteAmongOthers() string {
+	if r := n.mesh.View().Ring; r != nil && r.HasOtherSites() {
+		return r.Site()
+	}
+	return ""
 }
 
 // clientTLSConfig returns the source of the client ports' TLS configuration; nil if they have none.

@@ -110,6 +110,8 @@ type Node struct {
 	// Life cycle.
 	phase            health.Phase
 	ready            chan struct{}     // closed once the node is a member and its data can be served
+	preloaded        chan struct{}     // closed once there is nothing to preload any more
+	preloadGraceOver chan struct{}     // see isPreloading
 	clusterViewStart chan clusterView  // tells serveClusterView to begin
 	fatal            chan error        // the error after which the node cannot go on
 	shutdown         chan struct{}     // receives a value when a client sends SHUTDOWN
@@ -132,7 +134,8 @@ func New(ctx context.Context, cfg config.Config, deps Deps, log *slog.Logger) (*
 	}
 	n := &Node{
 		cfg: cfg, deps: deps.complete(), log: log, bound: maxdata.NewMonitor(),
-		ready: make(chan struct{}), clusterViewStart: make(chan clusterView, 1), fatal: make(chan error, 1), shutdown: make(chan struct{}, 1),
+		ready: make(chan struct{}), preloaded: make(chan struct{}), preloadGraceOver: make(chan struct{}),
+		clusterViewStart: make(chan clusterView, 1), fatal: make(chan error, 1), shutdown: make(chan struct{}, 1),
 	}
 	if cfg.HoldsUpgrade() {
 		n.deps.Speaks.Newest = n.deps.Speaks.Oldest

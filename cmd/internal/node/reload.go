@@ -18,7 +18,9 @@ import (
 // it since. Certificates are always read again. Reload may run concurrently with Run, but not
 // with itself.
 func (n *Node) Reload(last, next config.Config) error {
-	var errs []error
+	files := next.TLSFiles()
+	files.Host = n.cfg.AdvertiseHost
+	errs := []error{n.peerTLS.Reload(context.Background(), files, next.PeerTLSTransition)} // first: tls-replication depends on it
 	changed := next.ChangedParameters(last, n.notReloaded...)
 	n.notReloaded = nil
 	for _, together := range changed {
@@ -27,13 +29,12 @@ func (n *Node) Reload(last, next config.Config) error {
 		}
 	}
 	errs = append(errs, n.clientCerts.Refresh(), n.userFile.Reload(next.Users), n.setRescuePassword(next.RescuePassword))
+	n.userFile.ReloadPassword(context.Background(), next.Password())
 	errs = append(errs, n.backups.Configure(next.Backups))
 	if level := n.deps.Process.Level; level != nil && next.LogLevel != last.LogLevel {
 		level.Set(next.LogLevel) // CONFIG's loglevel has no word for some levels
 	}
-	files := next.TLSFiles()
-	files.Host = n.cfg.AdvertiseHost
-	errs = append(errs, n.peerTLS.Reload(context.Background(), files, next.PeerTLSTransition), n.reloadSecrets(next.Secrets()))
+	errs = append(errs, n.reloadSecrets(next.Secrets()))
 	n.noteTransitions()
 	return errors.Join(errs...)
 }

@@ -111,7 +111,7 @@ func (n *Node) runBackground(ctx context.Context) error {
 
 // runBackups makes backups, once the node has its data and the cluster's users.
 func (n *Node) runBackups(ctx context.Context) error {
-	if !await(ctx, n.ready) || !await(ctx, n.users.Learnt()) {
+	if !await(ctx, n.ready) || !await(ctx, n.preloaded) || !await(ctx, n.users.Learnt()) {
 		return nil
 	}
 	return n.backups.Run(ctx)

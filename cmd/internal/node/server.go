@@ -17,7 +17,6 @@ import (
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/acl"
-	"github.com/dynaring/dynaring/resp/acl/userfile"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/delegate"
 	"github.com/dynaring/dynaring/resp/output"
@@ -30,30 +29,38 @@ func (n *Node) newServer() (*resp.Server, error) {
 	log := n.log.With("part", "resp")
 	a, err := admin.New(admin.Options{
 		Node: cluster{n}, Version: n.cfg.Version, Start: n.startParameters(), Parameters: n.cfg.GivenParameters(), Process: n.process(),
-		Exporter: n.exporter, Backups: n.backups, Workload: n.workload, Cluster: n.settings,
-		ReloadTLS: n.clientTLSReloader(), DialTLS: certs.DialConfig, Now: n.deps.Now, Logger: log,
+		Exporter: n.exporter, Backups: n.backups, Workload: n.workload, Cluster: n.settings, Protections: n.protections(),
+		SetPassword: n.userFile.SetPassword, ReloadTLS: n.clientTLSReloader(), DialTLS: certs.DialConfig, Now: n.deps.Now, Logger: log,
 	})
 	if err != nil {
 		return nil, err
 	}
 	n.admin = a
-	n.userFile = userfile.New(userfile.Options{Source: n.cfg.Users, Table: n.users, Store: n.store, Parser: n.aclParser, Logger: n.log.With("part", "users")})
-	n.status.UserFile = n.userFile.Problem
 	var notJoined func() error
 	if len(n.cfg.FirstNodes) > 0 || n.cfg.Site != "" { // otherwise clients are told to run cluster init
 		notJoined = n.mesh.LoadingError
 	}
-	return resp.New(resp.Options{
-		Backend: n.coordinator, Users: n.users, ACLFile: n.userFile, Cluster: cluster{n}, Feed: n.feed, Commands: a.Commands(), Settings: a.Settings(),
+	o := n.serverOptions()
+	o.Settings, o.Users, o.ACLFile, o.Renames = a.Settings(), n.userFile, n.userFile, n.cfg.Renames
+	o.PendingPassword = n.userFile.PendingPassword
+	o.NotJoined, o.IsPreloading = notJoined, n.isPreloading
+	return resp.New(o)
+}
+
+// serverOptions returns the options of a RESP server, except those that decide which clients may do what.
+func (n *Node) serverOptions() resp.Options {
+	return resp.Options{
+		Backend: n.coordinator, Cluster: cluster{n}, Feed: n.feed, Commands: n.admin.Commands(),
 		MaxClients: n.maxClients, MaxKey: int(n.cfg.MaxKey), Databases: n.cfg.Databases, ScriptMemory: config.ScriptMemory(n.cfg.CacheBytes),
 		OnDisk: n.cfg.Durability != storage.Interval.String(), AllOnDisk: n.cfg.Durability == storage.Always.String(),
 		RequestMemory: budget.Limit(n.cfg.RequestMemory),
+		ConfirmedTime: n.clockSync.ConfirmedTime,
 		TempFile:      func() (output.TempFile, error) { return n.store.TempFile() },
-		Bound:         n.bound, Renames: n.cfg.Renames, Dial: n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics, NotJoined: notJoined, KeyRate: n.workload.KeyRate,
+		Bound:         n.bound, Dial: n.deps.Dial, Now: n.deps.Now, Logger: n.log.With("part", "resp"), Panics: n.panics, KeyRate: n.workload.KeyRate,
 		Access: n.access, Redis70: func() bool { return n.cfg.Redis70 || n.settings.AnnouncesRedis70() },
 		PipelineOrder: config.PipelineOrders[n.cfg.PipelineOrder],
 		Standalone:    n.cfg.AddrMode == config.ModeStandalone, Delegate: delegate.Client{Router: n.coordinator.Router, Manager: n.coordinator.Manager},
-	})
+	}
 }
 
 // aclParser returns a parser for the server's commands and its current acl-pubsub-default.
@@ -77,6 +84,9 @@ func (n *Node) startParameters() map[string]string {
 		"unixsocketperm":    strconv.FormatUint(uint64(n.cfg.UnixSocketPerm), 8),
 		"maxmemory-clients": strconv.FormatInt(n.cfg.CacheBytes, 10),
 	}
+	if n.cfg.NoDebug {
+		start["enable-debug-command"] = "no"
+	}
 	for _, p := range n.cfg.Parameters() {
 		start[p.Name] = p.Value
 	}
@@ -87,8 +97,21 @@ func (n *Node) startParameters() map[string]string {
 func (n *Node) process() admin.Process {
 	p := n.deps.Process
 	p.Sync, p.Stop = n.store.Sync, n.requestShutdown
-	p.SyncsEveryWrite = n.store.Durability() == storage.Always
 	p.Executable, _ = os.Executable()
+	return p
+}
+
+// protections is [config.Config.Protections] for a running node, whose port may have been chosen
+// by the system, and whose peer TLS changes with SIGHUP.
+func (n *Node) protections() admin.Protections {
+	p := n.cfg.Protections()
+	if p.TLSPort != "" {
+		p.TLSPort = ports.Port(n.ports.TLS)
+	}
+	p.HasPlainPeers = func() bool {
+		s := n.peerTLS.Status()
+		return (n.cfg.ExpectsPeers() || len(s.Plain) > 0) && (!s.Enabled || s.Transition)
+	}
 	return p
 }
 
@@ -110,6 +133,6 @@ func (n *Node) newEvictor() *eviction.Evictor {
 		Self: n.cfg.Name, Bound: n.bound, Store: n.store, Replica: n.replica, Usage: n.access.Usage, Ring: n.coordinator.Ring,
 		Pipeline: &coordinator.Pipeline{Cluster: n.coordinator, Env: n.resp.Env(), Proto: proto.RESP2},
 		Up:       n.mesh.Peers.Up, Peers: &n.mesh.Peers, WriteQuorum: n.coordinator.WriteQuorum, ExcessBytes: n.store.ExcessBytes,
-		Logger: n.log.With("part", "eviction"),
+		UnlessPaused: n.resp.Pause.WriteUnlessPaused, Logger: n.log.With("part", "eviction"),
 	})
 }

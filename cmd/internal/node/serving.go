@@ -60,7 +60,14 @@ func (n *Node) serveRESP(ctx context.Context) error {
 		g.Go(func() error { return n.console.Run(ctx) })
 	}
 	g.Go(func() error {
-		if await(ctx, n.mesh.Gossip.Joined()) && await(ctx, n.users.Learnt()) { // until then clients are told LOADING
+		err := n.preload(ctx)
+		if !n.phase.Preloading.Load() {
+			close(n.preloaded)
+		}
+		return err
+	})
+	g.Go(func() error {
+		if await(ctx, n.mesh.Gossip.Joined()) && await(ctx, n.users.Learnt()) && await(ctx, n.preloaded) { // until then clients are told LOADING
 			n.log.Info("ready to accept commands", n.ports.LogAttrs()...)
 		}
 		<-ctx.Done()

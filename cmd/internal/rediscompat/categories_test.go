@@ -28,6 +28,14 @@ func TestOwnCommandsHaveCategories(t *testing.T) {
 		if slices.ContainsFunc(c.Arguments, func(a spec.Argument) bool { return a.Name == "key" }) && len(c.Keys) == 0 {
 			t.Errorf("%s takes a key, but has no key specification", c.Name)
 		}
+		if len(c.Keys) > 0 && c.Counterparts == "" {
+			t.Errorf("%s takes a key, but has no counterpart whose ban would cover it", c.Name)
+		}
+		for name := range strings.FieldsSeq(c.Counterparts) {
+			if r := n.RESP().Table.Named([]byte(name)); r == nil || r.Since == spec.Own {
+				t.Errorf("the counterpart %s of %s is no command of Redis", name, c.Name)
+			}
+		}
 		for _, k := range c.Keys {
 			flags := strings.Fields(k.Access)
 			writes := slices.Contains(flags, "update") || slices.Contains(flags, "insert") || slices.Contains(flags, "delete")

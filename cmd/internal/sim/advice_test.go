@@ -151,12 +151,12 @@ func TestAdviceOnSites(t *testing.T) {
 	unnamed := func(c *config.Config) { c.Site = strings.TrimPrefix(c.Site, "eu") }
 	withAdvice(t, 1, unnamed, func(s *siteRun) {
 		s.startSite("us", 2)
-		s.followAdvice("eu1", "us1, us2 cannot join, because the cluster has no site us", "<name>", "eu")
+		s.followAdvice("eu1", "us1, us2 cannot join, because the cluster has no site us", "<name>", "eu", "<home>", "none")
 		s.awaitNoFindings("eu1")
 
-		s.want("eu1", "DCLUSTER SITE ADD typo", "Nodes that are started")
+		s.want("eu1", "DCLUSTER SITE ADD typo HOME none", "Nodes that are started")
 		s.followAdvice("us2", "wait for. If the name is wrong")
-		s.want("us2", "DCLUSTER SITE ADD ap NODES 2", "Nodes that are started")
+		s.want("us2", "DCLUSTER SITE ADD ap NODES 2 HOME none", "Nodes that are started")
 		s.startSite("ap", 1)
 		s.awaitFinding("eu1", "1 of its 2 nodes have joined")
 		time.Sleep(3 * time.Second)

@@ -64,12 +64,16 @@ func (c *checker) withoutIncrements(r *Op, ops []*Op) *Op {
 
 // checkNotReplaced checks that no SET or DEL has replaced the write s, which r shows. A SET reads nothing, so s may
 // remain as its sibling: DGET shows it then, and GET once a write with a context has replaced the SET.
+// GET shows a value of DPUT also once the SET, or a later write that has not seen s either, is dead.
 func (c *checker) checkNotReplaced(r, s *Op, ops []*Op) {
 	for _, w := range ops {
 		if !w.wrote() || !c.knows(r, w) || !c.quorumsMeet(s, w) {
 			continue
 		}
-		mayUncover := func(o *Op) bool { return o.Given != nil && o.wrote() && o.Start > w.Start && o.Start < r.End }
+		mayUncover := func(o *Op) bool {
+			dies := s.Kind == DPut && (o.Kind == Del || o.Kind == DDel || o.TTL > 0)
+			return (dies || o.Given != nil && o.Start > w.Start) && o.wrote() && o.Start < r.End
+		}
 		if w.Kind == Del || w.Kind == Set && r.Kind == Get && !slices.ContainsFunc(ops, mayUncover) {
 			c.report("a value is back that an acknowledged write had replaced", s, w, r)
 			return

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -104,4 +105,67 @@ func (s *siteRun) stepClocks(rng *rand.Rand) {
 	s.each("eu1", sessions, "SET deleted# v")
 	s.each("eu1", sessions, "DEL deleted#")
 	s.awaitCollected(before+sessions, "eu")
+}
+
+// After a power cut, only two of three nodes return, and one's clock is a day ahead. No write ends a key or a
+// field that only this clock takes for expired, and the other writes go on (invariant: no lost writes).
+func TestUnconfirmedClockEndsNoKey(t *testing.T) {
+	const keys = 12
+	inSite(t, 3, nil, func(s *siteRun) {
+		for _, command := range []string{
+			"HSET session# user ann", "EXPIRE session# 3600", "SET visits# 10 EX 3600", "HSETEX fields# EX 3600 FIELDS 1 user ann",
+			"HSET fields# other v", "SET plain# v", "SET copy# v", "SET cached# v EX 3600", "SET over# v PX 1",
+			"HSET profile# user ann", "ZADD scores# 1 ann", "EXPIRE scores# 3600", "ZADD total# 1 ann",
+		} {
+			s.each("eu1", keys, command)
+		}
+		succeed(t, errors.Join(s.AwaitSettled(), s.Stop("eu1"), s.Stop("eu2"), s.Stop("eu3")))
+		inAnHour := fmt.Sprint(time.Now().Add(time.Hour).Unix())
+		time.Sleep(10 * time.Second)
+		s.Node("eu2").SetSkew(24 * time.Hour)
+		succeed(t, errors.Join(s.Start("eu1"), s.Start("eu2")))
+		time.Sleep(10 * time.Second)
+		s.await("eu2", "PING", "PONG")
+		refused := 0
+		for i := range keys {
+			for _, command := range []string{
+				"MULTI", "HSET session# seen now", "EXPIRE session# 3600", "EXEC",
+				"HSET session# seen now", "SET visits# 0 NX", "HSETNX fields# user bob", "EXPIREAT plain# " + inAnHour,
+				"HEXPIREAT profile# " + inAnHour + " FIELDS 1 user", "ZUNIONSTORE total# 1 scores#",
+				"EVAL if(redis.call('exists',KEYS[1])==0)then(redis.call)('del',KEYS[2])end 2 visits# copy#",
+			} {
+				if strings.Contains(s.do("eu2", strings.ReplaceAll(command, "#", fmt.Sprint(i))), "TRYAGAIN") {
+					refused++
+				}
+			}
+		}
+		if refused == 0 {
+			t.Error("no write was refused")
+		}
+		s.each("eu2", keys, "SET cached# fresh")
+		s.each("eu2", keys, "INCR unbounded#")
+		s.each("eu2", keys, "INCR over#") // it has expired by both clocks
+
+		succeed(t, errors.Join(s.Start("eu3"), s.AwaitSettled()))
+		s.await("eu3", "PING", "PONG")
+		for i := range keys {
+			for command, want := range map[string]string{
+				"HGET session# user": "ann", "GET visits#": "10", "HGET fields# user": "ann", "GET plain#": "v", "GET copy#": "v", "GET cached#": "fresh",
+				"HGET profile# user": "ann", "ZCARD total#": "(integer) 1",
+			} {
+				s.want("eu3", strings.ReplaceAll(command, "#", fmt.Sprint(i)), want)
+			}
+		}
+		s.each("eu2", keys, "HSET session# seen later")
+	})
+}
+
+// A single node is its own majority, from its first command on.
+func TestSingleNodeConfirmsItsClock(t *testing.T) {
+	inSite(t, 1, nil, func(s *siteRun) {
+		s.want("eu1", "SET visits 10 PX 1", "OK")
+		succeed(t, errors.Join(s.Stop("eu1"), s.Start("eu1")))
+		s.await("eu1", "EXISTS visits", "(integer) 0")
+		s.want("eu1", "INCR visits", "(integer) 1")
+	})
 }

@@ -390,7 +390,8 @@ func TestReadersThatStallAreCutOff(t *testing.T) {
 		if _, err := r.beginSync(); err == nil || !strings.HasPrefix(err.Error(), "TRYAGAIN") {
 			r.t.Errorf("one backup too many: %v", err)
 		}
-		time.Sleep(90 * time.Second)
+		const transferStallTimeout = 5 * time.Minute // of package output
+		time.Sleep(transferStallTimeout + 30*time.Second)
 		r.fetchFile(func() {})
 	})
 }

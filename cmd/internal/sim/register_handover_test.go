@@ -133,7 +133,7 @@ func TestNewSiteChangesNoUsersAlone(t *testing.T) {
 	inSite(t, 1, nil, func(s *siteRun) {
 		s.await("eu1", "ACL SETUSER alice on", "OK")
 		s.startSite("us", 3)
-		s.await("eu1", "DCLUSTER SITE ADD us NODES 4", "Nodes that are started")
+		s.await("eu1", "DCLUSTER SITE ADD us NODES 4 HOME none", "Nodes that are started")
 		time.Sleep(30 * time.Second) // until its members are voters
 		s.want("us1", "ACL SETUSER bob on", "OK")
 		s.cut("us")

@@ -24,7 +24,7 @@ import (
 // TestScenario plays the scenarios in testdata/scenario, one cluster per file. A scenario may
 // use the lines of Cluster.Fault, and these:
 //
-//	cluster nodes=3 [n=3] [r=2] [w=2] [durability=always] [sync=5ms] [clock-max=10] [max-siblings=128] [compatible-with=0.13] [together]
+//	cluster nodes=3 [n=3] [r=2] [w=2] [durability=always] [sync=5ms] [clock-max=10] [max-siblings=128] [compatible-with=0.14] [secret=TEXT] [together]
 //	    starts nodes n1, n2, …, one at a time or all together, and waits until they serve
 //	new nodes=3 [first=(n1,n2,n3)] […]
 //	    starts nodes that list each other in --join, but founds no cluster; first: --first-nodes
@@ -243,6 +243,7 @@ func (s *scenario) make(t *testing.T, d *datadriven.TestData, listed bool) error
 	for key, dest := range map[string]any{
 		"nodes": &s.setup.Nodes, "n": &s.setup.N, "r": &s.setup.R, "w": &s.setup.W, "durability": &s.setup.Durability, "sync": &sync,
 		"clock-max": &cfg.ClockMax, "max-siblings": &cfg.MaxSiblings, "first": &cfg.FirstNodes, "compatible-with": &cfg.CompatibleWith,
+		"secret": &cfg.ClusterSecret,
 	} {
 		d.MaybeScanArgs(t, key, dest)
 	}
@@ -253,7 +254,7 @@ func (s *scenario) make(t *testing.T, d *datadriven.TestData, listed bool) error
 	o := Options{Seed: 1, SyncLow: slow / 10, SyncHigh: slow, Tables: d.HasArg("tables"), Configure: func(_ string, c *config.Config) {
 		c.N, c.R, c.W, c.Durability = s.setup.N, s.setup.R, s.setup.W, s.setup.Durability
 		c.ClockMax, c.MaxSiblings, c.FirstNodes = cfg.ClockMax, cfg.MaxSiblings, cfg.FirstNodes
-		c.CompatibleWith = cfg.CompatibleWith
+		c.CompatibleWith, c.ClusterSecret = cfg.CompatibleWith, cfg.ClusterSecret
 	}}
 	if listed {
 		o.Listed = s.setup.Nodes

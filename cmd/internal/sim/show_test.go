@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -122,6 +123,7 @@ func showCell(r *ring.Ring, cell *version.Cell) string {
 			return name
 		}))
 	}
+	slices.Sort(words) // the cell has them in the order of their actors, which are random
 	for _, t := range cell.Contributions {
 		words = append(words, fmt.Sprintf("+%d by %s", t.Sum, names[t.Actor.ID]))
 	}

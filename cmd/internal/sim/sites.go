@@ -80,7 +80,7 @@ func (s Sites) form(c *Cluster, names []string) error {
 	for i, name := range names {
 		site := siteOf(name)
 		if i > 0 && site != siteOf(names[i-1]) {
-			if err := c.operate("SITE", "ADD", site, "NODES", strconv.Itoa(len(inSiteOnly(site, names)))); err != nil {
+			if err := c.operate("SITE", "ADD", site, "HOME", "none", "NODES", strconv.Itoa(len(inSiteOnly(site, names)))); err != nil {
 				return err
 			}
 		}

@@ -41,7 +41,7 @@ func TestSitesShareAFolderOfBackups(t *testing.T) {
 
 		s.startSite("us", 1)
 		s.await("us1", "GET k", "-LOADING us1 cannot join the cluster yet: the cluster has no site us")
-		s.await("eu1", "DCLUSTER SITE ADD us THIS eu NODES 2", "The site of")
+		s.await("eu1", "DCLUSTER SITE ADD us THIS eu NODES 2 HOME none", "The site of")
 		s.await("us1", "GET k", "-LOADING site us")
 		wantSoon("eu", "eu")
 		s.want("us1", "BGSAVE", "-LOADING")

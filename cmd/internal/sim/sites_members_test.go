@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 )
 
 // While the other site is away, a site recognises an old copy, refills a wiped node, removes a dead one,
@@ -54,7 +56,7 @@ func TestSitesManageTheirNodesAlone(t *testing.T) {
 // A wiped node in a site that is cut off takes the users from half of its site, and not from one member that
 // has missed a revocation. Until then, it lets nobody change the cluster.
 func TestSitesWipedNodeKeepsTheUsers(t *testing.T) {
-	inTwoSites(t, nil, func(s *siteRun) {
+	inTwoSites(t, func(c *config.Config) { c.ClusterSecret = "of the nodes" }, func(s *siteRun) {
 		succeed(t, s.AwaitSettled())
 		s.want("eu1", "ACL SETUSER default resetpass >revoked", "OK")
 		s.mustFault(t, "stop eu2")
@@ -83,7 +85,7 @@ func TestSitesWipedNodeKeepsTheUsers(t *testing.T) {
 func TestSitesNewSiteRemovesAMember(t *testing.T) {
 	inSite(t, 1, nil, func(s *siteRun) {
 		s.want("eu1", "SET k v", "OK")
-		s.await("eu1", "DCLUSTER SITE ADD us NODES 3", "Nodes that are started")
+		s.await("eu1", "DCLUSTER SITE ADD us NODES 3 HOME none", "Nodes that are started")
 		s.startSite("us", 2)
 		time.Sleep(10 * time.Second)
 		s.mustFault(t, "crash us2", "start us3")

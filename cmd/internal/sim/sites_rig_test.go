@@ -85,11 +85,11 @@ func (s *siteRun) startSite(site string, nodes int) {
 func (s *siteRun) addSite(site string, nodes int) {
 	s.t.Helper()
 	s.startSite(site, nodes)
-	s.await("eu1", fmt.Sprint("DCLUSTER SITE ADD ", site, " NODES ", nodes), "Nodes that are started")
+	s.await("eu1", fmt.Sprint("DCLUSTER SITE ADD ", site, " NODES ", nodes, " HOME none"), "Nodes that are started")
 	for _, node := range s.nodesOf(site) {
 		s.await(node, "EXISTS nothing", "(integer) 0")
 	}
-	// Until the news arrives, eu1 would plan changes for a site that is still loading.
+	// Until the news arrives, eu1 refuses some changes.
 	s.awaitStatus("eu1", "that site "+site+" is active", func(status report.Status) bool {
 		return slices.ContainsFunc(status.Sites, func(of report.Site) bool { return of.Name == site && of.State == "active" })
 	})

@@ -87,7 +87,7 @@ func TestSitesComeAndGo(t *testing.T) {
 		s.startSite("us", 2)
 		s.await("us1", "GET k:1", "-LOADING")
 		s.want("eu1", "DQUORUM SITES 2", "-ERR SITES 2 needs a second site")
-		s.want("eu1", "DCLUSTER SITE ADD us", "Nodes that are started")
+		s.want("eu1", "DCLUSTER SITE ADD us HOME none", "Nodes that are started")
 		s.await("us1", "DBSIZE", "-LOADING site us has yet to copy")
 		time.Sleep(5 * time.Second)
 		s.want("us2", "GET k:1", "-LOADING site us")
@@ -356,7 +356,7 @@ func TestSitesSlowLink(t *testing.T) {
 				s.Net.SetDelay(eu, us, 200*time.Millisecond, 200*time.Millisecond) // a connection then carries 1.3 MB/s
 			}
 		}
-		s.await("eu1", "DCLUSTER SITE ADD us NODES 3", "Nodes that are started")
+		s.await("eu1", "DCLUSTER SITE ADD us NODES 3 HOME none", "Nodes that are started")
 		s.await("us1", "STRLEN before", fmt.Sprint("(integer) ", size))
 		time.Sleep(time.Minute) // until the sites have compared all slots, so that only one of them asks now
 		set("us1", "after")

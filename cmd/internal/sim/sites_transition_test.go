@@ -3,11 +3,14 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/upgrade"
 )
 
 // A home that moves waits for a write that the old home has accepted, and not stored yet.
@@ -68,5 +71,82 @@ func TestSitesMoveAwaitsHints(t *testing.T) {
 		defer time.AfterFunc(20*time.Second, func() { s.Net.Heal() }).Stop()
 		s.await("us1", "DEL nothing", "(integer) 0")
 		s.want("us1", "DBSIZE", fmt.Sprint("(integer) ", keys))
+	})
+}
+
+// A new site takes writes before the others know that it has loaded. No removal without force may take it
+// for empty then, however long that news is under way (invariant: no lost writes).
+func TestSitesRemovalAtTheEndOfLoading(t *testing.T) {
+	for _, compatibleWith := range []string{"", upgrade.PreviousRelease} {
+		t.Run("compatible-with="+compatibleWith, func(t *testing.T) {
+			inSite(t, 1, func(c *config.Config) { c.CompatibleWith = compatibleWith }, func(s *siteRun) {
+				s.startSite("us", 1)
+				s.await("eu1", "DCLUSTER SITE ADD us NODES 1 HOME none", "Nodes that are started")
+				s.awaitFirst("us1", "SET order paid", "OK")
+				s.cut("us")
+				s.want("eu1", "DCLUSTER SITE REMOVE us", "-ERR site us may have ended its loading")
+				s.want("eu1", "DCLUSTER SITE HOME eu DATABASES 0", "-ERR site us may have ended its loading")
+				s.Net.Heal()
+				s.await("eu1", "DCLUSTER SITE REMOVE us", "Site us refuses writes")
+				s.awaitStatus("eu1", "that us is removed", func(status report.Status) bool { _, has := status.Site("us"); return !has })
+				s.want("eu1", "GET order", "paid")
+			})
+		})
+	}
+}
+
+// awaitFirst is await without backoff, so it returns well within a WAN delay of the first such reply.
+func (s *siteRun) awaitFirst(node, command, text string) {
+	s.t.Helper()
+	for began := time.Now(); !strings.HasPrefix(s.do(node, command), text); time.Sleep(wanDelay / 10) {
+		if time.Since(began) > awaitLimit {
+			s.want(node, command, text)
+		}
+	}
+}
+
+// A site that is still copying is removed at once, and never takes a write, although it does not hear of that.
+func TestSitesRemovalWhileCopying(t *testing.T) {
+	inSite(t, 1, nil, func(s *siteRun) {
+		s.each("eu1", 2000, "SET k:# "+strings.Repeat("v", 2000))
+		s.startSite("us", 1)
+		s.await("eu1", "DCLUSTER SITE ADD us NODES 1 HOME none", "Nodes that are started")
+		for !strings.Contains(s.do("eu1", "DCLUSTER HISTORY"), "step=drained") {
+			time.Sleep(wanDelay / 10)
+		}
+		time.Sleep(2 * wanDelay)
+		s.cut("us")
+		s.want("eu1", "DCLUSTER SITE REMOVE us", "Site us is still loading")
+		time.Sleep(time.Minute)
+		s.want("us1", "SET order paid", "-LOADING")
+	})
+}
+
+// No site is added until the operator has said who writes, and a home holds from the new site's first moment.
+func TestSitesAddDemandsAHome(t *testing.T) {
+	inSite(t, 1, nil, func(s *siteRun) {
+		s.startSite("us", 1)
+		s.want("eu1", "DCLUSTER SITE ADD us", "-ERR say which site writes")
+		s.want("eu1", "DCLUSTER SITE ADD us HOME us", "-ERR site us cannot be a home")
+		s.want("eu1", "DCLUSTER SITE ADD us HOME typo", "-ERR site typo cannot be a home")
+		s.want("eu1", "DCLUSTER SITE ADD us HOME eu", "Nodes that are started")
+		s.want("eu1", "SET lock eu NX", "OK")
+		for reply := "-LOADING"; !strings.HasPrefix(reply, "-READONLY"); reply = s.do("us1", "SET other us NX") {
+			if time.Sleep(wanDelay / 10); !strings.HasPrefix(reply, "-LOADING") {
+				t.Fatalf("the new site answers %s", reply)
+			}
+		}
+		s.want("us1", "GET lock", "eu")
+
+		s.await("eu1", "DCLUSTER SITE ADD ap PLAN", "Nodes that are started") // nothing is left to choose
+		s.want("eu1", "DCLUSTER SITE HOME none DATABASES 1", "Every site may write")
+		s.want("eu1", "DCLUSTER SITE ADD ap", "-ERR say which site writes")
+		s.await("eu1", "DCLUSTER SITE ADD ap HOME us", "Nodes that are started")
+		s.want("us1", "SELECT 1", "OK")
+		s.want("eu1", "SELECT 1", "OK")
+		s.await("eu1", "DEL nothing", "-READONLY database 1 has its home in site us")
+		s.await("us1", "DEL nothing", "(integer) 0")
+		s.want("eu1", "SELECT 0", "OK")
+		s.want("eu1", "DEL lock", "(integer) 1")
 	})
 }

@@ -99,7 +99,7 @@ func TestStalledLoadingOfASite(t *testing.T) {
 		s.each("eu1", 100, "SET k# v")
 		free := s.fillDisk("us1")
 		s.startSite("us", 1)
-		s.await("eu1", "DCLUSTER SITE ADD us NODES 1", "Nodes that are started")
+		s.await("eu1", "DCLUSTER SITE ADD us NODES 1 HOME none", "Nodes that are started")
 		s.awaitStall(stall.Sites, "disk full")
 		free()
 		s.awaitAllWell()

@@ -117,8 +117,9 @@ func TestStatusCoversOtherSitesAndTheirLinks(t *testing.T) {
 		s.awaitNoFindings("ap1")
 
 		s.want("eu1", "CONFIG SET requirepass secret", "OK")
-		s.awaitFinding("us1", "other nodes ask for a password, but not ap1, us1")
-		s.want("us1", "ACL SETUSER default >secret", "OK")
+		for _, name := range []string{"us1", "ap1"} {
+			s.await(name, "AUTH guess", "-WRONGPASS")
+		}
 		s.awaitNoFindings("us1")
 	})
 }

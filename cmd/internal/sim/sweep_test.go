@@ -3,9 +3,16 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/replica/knobs"
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
 )
 
 // One site counts, and the other removes the counters. Their tombstones go although transactions always
@@ -116,4 +123,94 @@ func TestRenewalBringsItsValue(t *testing.T) {
 			})
 		}
 	}
+}
+
+// An owner shows the collector a collection's new generation, and loses it in a crash. It then renews the old
+// generation, whose fields the sweep must not have freed (invariant: no lost writes).
+func TestSweepTrustsNoUnsyncedHead(t *testing.T) {
+	const key, members = "b", 100 // eu1 collects its slot
+	var link sweepLink
+	o := Options{Seed: *simSeed, WrapPeerConn: link.wrap, Knobs: knobs.Default()}
+	o.Knobs.PagedBytes = 1 << 10 // so that only the sweep looks at the key
+	o.Configure = func(_ string, c *config.Config) { c.Durability = storage.Interval.String() }
+	inSiteWith(t, 1, o, func(s *siteRun) {
+		s.addSite("us", 1)
+		s.each("eu1", members, "SADD "+key+" #"+agingElement(0))
+		s.want("eu1", "EXPIRE "+key+" 3600", "(integer) 1")
+		succeed(t, s.AwaitSettled())
+		time.Sleep(10 * time.Second)
+
+		link.dropsMerkle.Store(true) // as during a long catch-up
+		s.Node("us1").Disk.SetSyncDelay(time.Minute, time.Minute)
+		s.want("eu1", "PEXPIRE "+key+" 1", "(integer) 1")
+		time.Sleep(10 * time.Millisecond)
+		s.want("eu1", "SADD "+key+" new", "(integer) 1")
+		if !link.awaitRead() {
+			t.Fatal("no sweep has begun")
+		}
+		succeed(t, s.Crash("us1", false, 0))
+		s.Node("us1").Disk.SetSyncDelay(0, 0)
+		succeed(t, s.Start("us1"))
+		s.await("us1", "SCARD "+key, fmt.Sprint("(integer) ", members))
+
+		link.awaitRead() // of the sweep's third step, or of its next attempt
+		s.cut("us")
+		s.want("us1", "PERSIST "+key, "(integer) 1")
+		time.Sleep(5 * time.Second)
+		link.dropsMerkle.Store(false)
+		s.Net.Heal()
+		for _, node := range s.Names() {
+			s.await(node, "SCARD "+key, fmt.Sprint("(integer) ", members+1))
+		}
+		time.Sleep(time.Minute) // until the crashed process has left its sync
+	})
+}
+
+// sweepLink watches the requests between nodes, and can drop those that begin a Merkle exchange.
+type sweepLink struct {
+	reads       atomic.Int64
+	dropsMerkle atomic.Bool
+}
+
+// awaitRead reports whether a node sends a read within a minute. It returns once the reply has arrived.
+func (l *sweepLink) awaitRead() bool {
+	for before, began := l.reads.Load(), time.Now(); l.reads.Load() == before; time.Sleep(wanDelay / 10) {
+		if time.Since(began) > time.Minute {
+			return false
+		}
+	}
+	time.Sleep(3 * wanDelay)
+	return true
+}
+
+func (l *sweepLink) wrap(conn net.Conn) net.Conn { return &sweepConn{Conn: conn, link: l} }
+
+type sweepConn struct {
+	net.Conn
+	link *sweepLink
+	held []byte // the beginning of a frame
+}
+
+func (c *sweepConn) Write(b []byte) (int, error) {
+	for c.held = append(c.held, b...); len(c.held) >= framePrefix; {
+		size, isHandshake := frameSize(c.held)
+		if size > len(c.held) {
+			break
+		}
+		frame := c.held[:size]
+		c.held = c.held[size:]
+		asks := func(kind uint8) bool {
+			return !isHandshake && frame[framePrefix] == frameRequest && frame[framePrefix+1] == kind
+		}
+		if asks(peer.KindRead) {
+			c.link.reads.Add(1)
+		}
+		if asks(peer.KindHashes) && c.link.dropsMerkle.Load() {
+			continue
+		}
+		if _, err := c.Conn.Write(frame); err != nil {
+			return 0, err
+		}
+	}
+	return len(b), nil
 }

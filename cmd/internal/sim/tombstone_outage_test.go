@@ -97,7 +97,7 @@ func TestCrashLosesACellAndItsEscape(t *testing.T) {
 			succeed(t, err)
 			return len(disk.Cells) > 0
 		}
-		run(forgetStarts, "stop C", "1s", "A: SET k v", "10ms", "crash A", "X: SAVE", "crash X")
+		run(forgetStarts, "stop C", "1s", "A: SET k v", "10ms", "crash A", "1100ms", "crash X")
 		if hasCell("A") {
 			t.Fatal("the cell has outlasted the crash: the test shows nothing")
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/sim/memdisk"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/testenv"
@@ -109,7 +110,8 @@ func (c *Cluster) damageUsers(t *testing.T, name string) {
 
 // A node that has lost the users serves nobody until it has them again.
 func TestLostUsersFailClosed(t *testing.T) {
-	inCluster(t, []string{"n1", "n2", "n3"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
+	withSecret := Options{Seed: 1, Configure: func(_ string, c *config.Config) { c.ClusterSecret = "of the nodes" }}
+	inClusterWith(t, withSecret, []string{"n1", "n2", "n3"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
 		if _, err := ask("n1", "SET", "k", "v"); err != nil {
 			t.Fatal(err)
 		}

@@ -7,6 +7,7 @@
 //
 //	export.go     the door: snapshot, header, trailer
 //	plan.go       whom to read for a slot, and what a lost member costs
+//	expiries.go   whether any field of a hash expires, which decides the RDB version
 //	merge.go      the k-way merge of all cursors, which resumes after a member is lost
 //	key.go        one key: merges its copies, replaces damaged ones, writes its value
 //	large.go      a large collection, page by page through spool.go

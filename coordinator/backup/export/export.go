@@ -51,7 +51,7 @@ func New(o Options) *Exporter { return &Exporter{opts: o} }
 // Contents says what a file has besides the functions, and in which form.
 type Contents struct {
 	Keys, Users bool
-	Version     int // of RDB; 0: the oldest that is written
+	Version     int // of RDB; 0: the oldest that can express the data
 	// Partial lets slots lack their read quorum from the start. The file then says so in its header.
 	Partial bool
 }
@@ -110,11 +110,14 @@ func (e *Exporter) writeSnapshot(ctx context.Context, w io.Writer, snap *snapsho
 	tick := time.NewTicker(keepAliveInterval)
 	defer tick.Stop()
 	g.keepAlive = tick.C
-	err := g.surveyMembers(ctx)
+	err := g.surveyMembers(ctx, contents.Version == 0)
 	if short, ok := errors.AsType[*snapshot.NoQuorumError](err); ok && contents.Partial {
 		g.lacking = short.Slots
 	} else if err != nil {
 		return Summary{}, err
+	}
+	if g.fieldsExpire {
+		contents.Version = rdbfile.VersionRedis74
 	}
 	g.out = e.beginFile(w, rdbfile.Header{Time: snap.Time, Keys: g.estimateKeys(), Promise: g.promise()}, contents)
 	if err := g.out.Flush(); err != nil {

@@ -1,7 +1,6 @@
 package export
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,31 +95,23 @@ func (g *merger) writeMerged(ctx context.Context, key rdbfile.Key, copies []keyC
 	return g.writeCell(key, merged.State())
 }
 
-// writeCell writes what a client reads of a whole cell, if anything.
+// writeCell writes what GET or DGET reads of a whole cell, if anything. A string that only DGET shows is written as
+// one that has expired, which Redis skips.
 func (g *merger) writeCell(key rdbfile.Key, cell *version.Cell) error {
 	if view, ok := cell.View(g.now); ok {
 		key.Expiry = view.Expiry()
-		return g.out.WriteKey(key, datatype.Dump(view, g.now))
+		return g.out.WriteKey(key, datatype.DumpWithSiblings(view, g.now))
 	}
 	winner, ok := command.Winner(cell, g.now)
-	if !ok || winner.Version.Kind() != version.String {
+	switch siblings := cell.Carry(winner, g.now); {
+	case ok && winner.Version.Kind() != version.String:
 		return nil
+	case siblings != nil:
+		key.Expiry = siblings.Newest().Expiry
+		return g.out.WriteKey(key, rdb.StringOf(siblings))
+	case ok:
+		key.Expiry = cell.ExpiryOf(winner, g.now)
+		return g.out.WriteKey(key, rdb.Value{String: winner.Value})
 	}
-	key.Expiry = cell.ExpiryOf(winner, g.now)
-	if len(cell.Versions) > 1 {
-		key.Siblings = losingSiblings(cell, winner, g.now)
-	}
-	return g.out.WriteKey(key, rdb.Value{String: winner.Value})
-}
-
-// losingSiblings returns the strings that DGET shows besides the winner, oldest first.
-func losingSiblings(cell *version.Cell, winner version.Sibling, now int64) (others []rdbfile.Sibling) {
-	all := cell.Siblings(now)
-	slices.SortStableFunc(all, func(a, b version.Sibling) int { return cmp.Compare(a.Version.Time, b.Version.Time) })
-	for _, s := range all {
-		if s.Version.Dot != winner.Version.Dot && s.Version.Kind() == version.String {
-			others = append(others, rdbfile.Sibling{Value: s.Value, Expiry: cell.ExpiryOf(s, now)})
-		}
-	}
-	return others
+	return nil
 }

@@ -74,11 +74,15 @@ func (g *merger) writeLarge(ctx context.Context, key rdbfile.Key, heads []keyCop
 
 	// The file has the prologue of the value first. Reading all elements before writing any also
 	// means that the key can be read again from others if a member is lost.
-	spooled := spool{tempFile: g.tempFile}
+	spooled, spooledSiblings := spool{tempFile: g.tempFile}, spool{tempFile: g.tempFile}
 	defer spooled.close()
+	defer spooledSiblings.close()
 	prologue := rdb.PrologueOf(empty)
 	for f, value := range fields {
 		spooled.add(f.Name[1:], value)
+		if siblings := view.CarryOf(f); siblings != nil {
+			spooledSiblings.add(f.Name[1:], siblings.Append(nil))
+		}
 		if prologue.Count++; view.Kind == version.Hash {
 			prologue.Expiries.Add(view.ExpiryOf(f))
 		}
@@ -89,11 +93,19 @@ func (g *merger) writeLarge(ctx context.Context, key rdbfile.Key, heads []keyCop
 	if reader.err != nil {
 		return reader.err
 	}
-	all := spooled.replay
+	all, siblings := spooled.replay, spooledSiblings.replay
 	if !spooled.isComplete() { // the disk is full, so the members are read a second time
 		all = elementsOf(fields)
 	}
-	err := g.writePages(key, prologue, empty, all, func() error { return cmp.Or(reader.err, spooled.readErr) })
+	if !spooledSiblings.isComplete() {
+		siblings = siblingsOf(view, fields)
+	}
+	for name, encoded := range siblings {
+		if err := g.out.WriteFieldSiblings(name, encoded); err != nil {
+			return err
+		}
+	}
+	err := g.writePages(key, prologue, empty, all, func() error { return cmp.Or(reader.err, spooled.readErr, spooledSiblings.readErr) })
 	if err != nil && errors.Is(err, reader.err) { // it must not be taken for one after which to go on
 		return command.Fault(fmt.Sprintf("ERR in the middle of the key %.128q: %v: try again", key.Name, err))
 	}
@@ -117,6 +129,17 @@ func visibleFields(view version.View, fields version.Source) iter.Seq2[*version.
 func elementsOf(fields iter.Seq2[*version.Field, []byte]) elements {
 	return func(yield func(name, value []byte) bool) {
 		fields(func(f *version.Field, value []byte) bool { return yield(f.Name[1:], value) })
+	}
+}
+
+// siblingsOf yields the names of the fields that have several siblings, and the encodings of these.
+func siblingsOf(view version.View, fields iter.Seq2[*version.Field, []byte]) elements {
+	return func(yield func(name, siblings []byte) bool) {
+		for f := range fields {
+			if siblings := view.CarryOf(f); siblings != nil && !yield(f.Name[1:], siblings.Append(nil)) {
+				return
+			}
+		}
 	}
 }
 

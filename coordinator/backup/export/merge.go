@@ -29,6 +29,8 @@ type merger struct {
 	tempFile func() (TempFile, error)
 	now      int64 // Unix ms: keys that had expired by then are left out
 
+	fieldsExpire bool // the survey has looked for hash fields that expire, and found one
+
 	next      []byte    // the keys before this position are written
 	committed []keyCopy // the commit records' writes from next on, sorted
 
@@ -40,14 +42,19 @@ type merger struct {
 	cells []version.Mergeable
 }
 
-// surveyMembers reads the members' inventories and commit records.
-func (g *merger) surveyMembers(ctx context.Context) error {
+// surveyMembers reads the members' inventories and commit records. With findExpiries, it also sets
+// g.fieldsExpire.
+func (g *merger) surveyMembers(ctx context.Context, findExpiries bool) error {
+	searchEnd := time.Now().Add(maxHintSearch)
 	records := map[string][]wire.KeyedCell{} // by transaction
 	damaged := map[string]*member{}
 	for _, m := range g.members {
 		err := readCommitRecords(ctx, m, records, damaged)
 		if err == nil {
 			err = m.readInventory(ctx)
+		}
+		if err == nil && findExpiries && !g.fieldsExpire {
+			g.fieldsExpire, err = m.mayHaveExpiringFields(ctx, searchEnd)
 		}
 		if lost, ok := errors.AsType[*lostError](err); ok {
 			g.noteLoss(lost)
@@ -64,6 +71,7 @@ func (g *merger) surveyMembers(ctx context.Context) error {
 		for _, c := range cells {
 			position := rowkey.AppendCell(nil, c.Key.Slot, c.Key.DB, c.Key.Key)[len(cellPrefix):]
 			g.committed = append(g.committed, keyCopy{position: position, cell: c.Cell})
+			g.fieldsExpire = g.fieldsExpire || findExpiries && hasExpiringFields(c.Cell)
 		}
 	}
 	slices.SortFunc(g.committed, func(a, b keyCopy) int { return bytes.Compare(a.position, b.position) })

@@ -23,6 +23,8 @@ type Member struct {
 
 	ScheduleCalls bool   `json:",omitzero"` // its schedule calls for a backup, by its own clock
 	DumpProblem   string `json:",omitzero"` // why SAVE or BGSAVE has not renewed its dump file
+	DumpFile      string `json:",omitzero"` // its --save-to
+	DumpWritten   int64  `json:",omitzero"` // when that file was last written, in Unix ms; 0: never
 }
 
 // Cluster is one member's view of the cluster's backups.

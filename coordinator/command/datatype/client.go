@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rdb"
 )
 
-// This file writes and reads values as a client does, with commands that Redis has too.
+// This file writes and reads values as a client does, with commands that Redis has too, except for siblings.
 
 // Command is the name and the arguments of a command. Each is a string or a []byte.
 type Command []any
@@ -64,6 +64,33 @@ func ExpireFields(key string, v *rdb.Value) (commands []Command) {
 		fields := byExpiry[expiry]
 		expire := Command{"HPEXPIREAT", key, strconv.FormatInt(expiry, 10), "FIELDS", strconv.Itoa(len(fields))}
 		commands = append(commands, expire.with(fields))
+	}
+	return commands
+}
+
+// PutSiblings returns the commands that give the fields of a rebuilt hash or sorted set their siblings. They may run again.
+//
+// HPEXPIREAT changes all siblings that a field has. So the oldest siblings get the latest of their expiries, and those
+// after one that does not expire get none. That is exact unless a network partition has let two clients set expiries.
+func PutSiblings(key string, v *rdb.Value) (commands []Command) {
+	for i, siblings := range v.ElementsWithSiblings() {
+		name, expiry, expiring := v.NameAt(i), int64(0), 0
+		for ; expiring < len(siblings) && siblings[expiring].Expiry != 0; expiring++ {
+			expiry = max(expiry, siblings[expiring].Expiry)
+		}
+		for n, s := range siblings {
+			switch {
+			case n > 0:
+				commands = append(commands, Command{"DPUT", key, s.Value, "FIELD", name})
+			case v.Kind == rdb.Hash:
+				commands = append(commands, Command{"HSET", key, name, s.Value})
+			default:
+				commands = append(commands, Command{"ZADD", key, s.Value, name})
+			}
+			if n == expiring-1 {
+				commands = append(commands, Command{"HPEXPIREAT", key, strconv.FormatInt(expiry, 10), "FIELDS", "1", name})
+			}
+		}
 	}
 	return commands
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/zset"
+	"math"
 )
 
 // This file converts between the fields of a cell and RDB values.
@@ -22,6 +23,15 @@ func Dump(view version.View, now int64) rdb.Value {
 	}
 	if v.Kind == rdb.Stream {
 		v.Stream.RaiseEntriesAdded(v.Len())
+	}
+	return v
+}
+
+// DumpWithSiblings is Dump with all siblings of the fields.
+func DumpWithSiblings(view version.View, now int64) rdb.Value {
+	v := Dump(view, now)
+	for name, siblings := range view.AllCarried() {
+		v.SetSiblings(name, siblings)
 	}
 	return v
 }
@@ -46,7 +56,8 @@ func dumpScoredMember(v *rdb.Value, name, value []byte, _ int64) {
 
 func restoreHash(e *version.Edit, v *rdb.Value) {
 	for i := 0; i < len(v.Pairs); i += 2 {
-		e.Changes = append(e.Changes, version.FieldChange{Name: v.Pairs[i], Value: v.Pairs[i+1], Expiry: v.FieldExpiry(i / 2)})
+		name := v.Pairs[i]
+		e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: v.Pairs[i+1], Expiry: v.FieldExpiry(i / 2), Siblings: v.FieldSiblings[string(name)]})
 	}
 }
 
@@ -60,19 +71,11 @@ func restoreSet(e *version.Edit, v *rdb.Value) {
 
 func restoreSortedSet(e *version.Edit, v *rdb.Value) {
 	for i, name := range v.Members {
-		e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: zset.FormatScore(v.Scores[i])})
+		e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: zset.FormatScore(v.Scores[i]), Siblings: v.FieldSiblings[string(name)]})
 	}
 }
 
-func copyFields(e *version.Edit, from version.View) {
-	for name, value := range from.All() {
-		change := version.FieldChange{Name: name, Value: value}
-		if from.HasFieldExpiries() {
-			change.Expiry, _ = from.FieldExpiry(name)
-		}
-		e.Changes = append(e.Changes, change)
-	}
-}
+func copyFields(e *version.Edit, from version.View) { e.Changes, _ = from.Page(nil, math.MaxInt) }
 
 func copyList(e *version.Edit, from version.View) {
 	e.Push = &version.Push{}

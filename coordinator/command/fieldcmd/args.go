@@ -1,6 +1,7 @@
 package fieldcmd
 
 import (
+	"cmp"
 	"math"
 	"math/bits"
 	"slices"
@@ -198,6 +199,12 @@ func (g *grammar) parseOption(r *request, name string, args [][]byte, now int64)
 	return args[2:], err
 }
 
+// parseCall is parse for a call that is about to write, which must not take its expiry for passed too early.
+func (g *grammar) parseCall(c *command.Call, now int64) (request, error) {
+	r, err := g.parse(c.Name, c.Args, now)
+	return r, cmp.Or(err, c.Env.CheckExpiry(r.expiry, now))
+}
+
 // names is [command.Command.NeedsNames].
 func (g *grammar) names(args [][]byte) [][]byte {
 	r, err := g.parse("", args, 0)
@@ -226,7 +233,7 @@ func parseExpire(c *command.Call, now int64) (request, error) {
 		err = errConditions
 	}
 	r.options, r.expiry = r.options|withTime, expiry
-	return r, err
+	return r, cmp.Or(err, c.Env.CheckExpiry(expiry, now))
 }
 
 // parseTime reads an expiry, and returns it in Unix ms. It may be in the past.

@@ -48,7 +48,7 @@ var valueCommands = []command.Command{
 
 func hGetEx(tx *command.Tx, c *command.Call) command.Reply {
 	hash, now := newDraft(tx), tx.Now
-	r, err := getGrammar.parse(c.Name, c.Args, now)
+	r, err := getGrammar.parseCall(c, now)
 	if err != nil {
 		return tx.Fail(err)
 	}
@@ -73,7 +73,7 @@ func hGetEx(tx *command.Tx, c *command.Call) command.Reply {
 // hSetEx writes all fields, or none if a condition fails.
 func hSetEx(tx *command.Tx, c *command.Call) command.Reply {
 	now := tx.Now
-	r, err := setGrammar.parse(c.Name, c.Args, now)
+	r, err := setGrammar.parseCall(c, now)
 	if err != nil {
 		return tx.Fail(err) // before the key's type is checked, as in Redis
 	}

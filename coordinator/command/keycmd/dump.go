@@ -1,6 +1,7 @@
 package keycmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -9,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -27,13 +29,23 @@ var dumpCommands = []command.Command{
 	},
 	{
 		Spec: spec.Spec{
+			Name: "ddump", Group: "generic", Since: spec.Own, Arity: -2, Flags: "readonly", Counterparts: "dump",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key [CURSOR cursor]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Export a value with all its siblings", Cost: spec.ValueSize,
+		},
+		Gate: peer.VersionSiblings, Parse: parseDDump, Needs: ddumpProjection, Handler: ifExists(ddump),
+	},
+	{
+		Spec: spec.Spec{
 			Name: "restore", Group: "generic", Since: "2.6.0", Arity: -4,
 			Flags: "write denyoom", ACL: "keyspace dangerous",
 			Syntax: "key ttl:int serialized-value [REPLACE]@3.0.0 [ABSTTL]@5.0.0 " +
 				"[IDLETIME seconds:int]@5.0.0 [FREQ frequency:int]@5.0.0",
 			Keys:    spec.Keys{spec.Key(1, "OW update")},
 			Summary: "Import a value exported by DUMP", Cost: spec.ValueSize,
-			Differs: "IDLETIME and FREQ have no effect: the use of keys is not stored with them",
+			Differs: "IDLETIME and FREQ have no effect without max-data",
 		},
 		Class: command.RMW, Parse: parseRestore, Handler: restore, Decompresses: true,
 		Touch: command.TouchRestores,
@@ -54,10 +66,70 @@ var dumpCommands = []command.Command{
 
 const errBusyKey = command.Fault("BUSYKEY Target key name already exists.")
 
-// dump handles DUMP. It refuses a value that RESTORE would refuse, so that every payload can be
-// restored.
+// dump handles DUMP, whose payload has what plain reads see.
 func dump(tx *command.Tx, c *command.Call) command.Reply {
-	v := dumpValue(tx)
+	if isCollection(tx) {
+		return payloadReply(tx, c, datatype.Dump(tx.View(), tx.Now))
+	}
+	value, _ := tx.Get()
+	return payloadReply(tx, c, rdb.Value{String: value})
+}
+
+func parseDDump(c *command.Call) error {
+	if len(c.Args) != 2 && (len(c.Args) != 4 || !command.Is(c.Args[2], "CURSOR")) {
+		return command.ErrSyntax
+	}
+	return nil
+}
+
+func ddumpProjection(c *command.Call) version.Projection {
+	if len(c.Args) == 2 {
+		return version.Projection{}
+	}
+	return version.Projection{DryRun: func(v version.View) { dumpPage(v, c) }}
+}
+
+// ddump handles DDUMP. Its payload is that of DUMP unless the key has siblings, or a value of DPUT.
+func ddump(tx *command.Tx, c *command.Call) command.Reply {
+	switch k, _ := tx.Kind(); {
+	case len(c.Args) > 2 && k != version.Hash && k != version.SortedSet:
+		return tx.Fail(command.ErrWrongType)
+	case len(c.Args) > 2:
+		page, next := dumpPage(tx.View(), c)
+		if page.Len() == 0 {
+			return command.Array(command.Bulk(next), command.Reply{})
+		}
+		return command.Array(command.Bulk(next), payloadReply(tx, c, page))
+	case k != version.String:
+		return payloadReply(tx, c, datatype.DumpWithSiblings(tx.View(), tx.Now))
+	}
+	if siblings := tx.Carry(); siblings != nil {
+		return payloadReply(tx, c, rdb.StringOf(siblings))
+	}
+	return dump(tx, c)
+}
+
+// dumpPage returns the fields of a hash or sorted set from DDUMP's cursor on, and the next cursor. A cursor is a field's
+// position without its kind, and empty at both ends.
+func dumpPage(v version.View, c *command.Call) (page rdb.Value, next []byte) {
+	if v.Kind != version.Hash && v.Kind != version.SortedSet {
+		return page, nil
+	}
+	t := datatype.Of(v.Kind)
+	fields, position := v.Page(append([]byte{byte(v.Kind)}, c.Args[3]...), pageBytes(c))
+	page.Kind = t.RDB
+	for _, f := range fields {
+		t.DumpElement(&page, f.Name, f.Value, f.Expiry)
+		page.SetSiblings(f.Name, f.Siblings)
+	}
+	if position == nil {
+		return page, []byte{}
+	}
+	return page, position[1:]
+}
+
+// payloadReply refuses a value that RESTORE would refuse, so that every payload can be restored.
+func payloadReply(tx *command.Tx, c *command.Call, v rdb.Value) command.Reply {
 	size, _ := v.Size()
 	if limit := c.Env.CollectionLimit(); v.Kind != rdb.String && size > limit {
 		return tx.Fail(errLargePayload(size, limit))
@@ -73,16 +145,13 @@ func errLargePayload(size, limit int) error {
 	return command.Fault(fmt.Sprintf("ERR the value has %d bytes, more than the limit of %d bytes for DUMP and RESTORE: copy it in parts", size, limit))
 }
 
-func dumpValue(tx *command.Tx) (v rdb.Value) {
-	if k, _ := tx.Kind(); k == version.String {
-		v.String, _ = tx.Get()
-		return v
-	}
-	return datatype.Dump(tx.View(), tx.Now)
-}
-
 // putRestored replaces the key by the value of a payload.
 func putRestored(tx *command.Tx, v *rdb.Value, expiry int64) {
+	if v.Siblings != nil {
+		v.Siblings[len(v.Siblings)-1].Expiry = expiry
+		tx.PutSiblings(v.Siblings)
+		return
+	}
 	if v.Kind == rdb.String {
 		tx.Put(v.String, expiry)
 		return
@@ -151,7 +220,7 @@ func restoredValue(c *command.Call) (v rdb.Value, expiry int64, err error) {
 	if v, err = parsePayload(c.Env, c.Args[3]); err == nil && ttl < 0 {
 		err = command.ErrExpireTime(c.Name)
 	}
-	return v, ttl, err
+	return v, ttl, cmp.Or(err, c.Env.CheckExpiry(ttl, c.Now))
 }
 
 // parsePayload decodes a payload, and applies the same size limits as to other writes.
@@ -183,8 +252,11 @@ func restore(tx *command.Tx, c *command.Call) command.Reply {
 		return tx.Fail(errBusyKey)
 	}
 	v, expiry, err := restoredValue(c)
-	if v.HasFieldExpiries() {
+	if v.HasFieldExpiries() || v.HasSiblings() {
 		v = v.WithoutExpired(c.Clock(tx))
+	}
+	if err == nil && rdb.HoldsSiblings(c.Args[3]) {
+		err = c.Env.RequireUpgraded(peer.VersionSiblings, "a payload of DDUMP")
 	}
 	if t := datatype.OfRDB(v.Kind); err == nil && t.Gate != 0 {
 		err = c.Env.RequireUpgraded(t.Gate, "a "+t.Title)
@@ -192,7 +264,8 @@ func restore(tx *command.Tx, c *command.Call) command.Reply {
 	switch {
 	case err != nil:
 		return tx.Fail(err)
-	case (v.Kind != rdb.Hash || v.Len() > 0) && (expiry == 0 || expiry > c.Clock(tx)):
+	case len(v.Siblings) > 1, // the older ones outlive the key's expiry
+		(v.Kind != rdb.Hash || v.Len() > 0) && (expiry == 0 || expiry > c.Clock(tx)):
 		putRestored(tx, &v, expiry)
 	case ok:
 		tx.Delete()

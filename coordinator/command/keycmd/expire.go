@@ -179,7 +179,7 @@ func expireAllowed(c *command.Call, current int64) bool {
 }
 
 func persist(tx *command.Tx, _ *command.Call) command.Reply {
-	if !tx.Exists() || tx.Expiry() == 0 {
+	if !tx.Expires() {
 		return command.Bool(false)
 	}
 	tx.Expire(0)

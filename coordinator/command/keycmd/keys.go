@@ -126,7 +126,7 @@ func rename(s *command.MultiKey, c *command.Call) (command.Reply, error) {
 	}
 	does := !nx || !dst.Exists()
 	if does && src != dst {
-		copyValue(dst, src, src.Expiry())
+		copyValue(dst, src)
 		src.Delete()
 	}
 	if nx {
@@ -165,7 +165,7 @@ func copyKey(s *command.MultiKey, c *command.Call) (command.Reply, error) {
 	src, dst := s.Key(0), s.Key(1)
 	ok := src.Exists() && (c.Options&copyReplace != 0 || !dst.Exists())
 	if ok {
-		copyValue(dst, src, src.Expiry())
+		copyValue(dst, src)
 	}
 	return command.Bool(ok), nil
 }
@@ -192,23 +192,24 @@ func move(s *command.MultiKey, _ *command.Call) (command.Reply, error) {
 	src, dst := s.Key(0), s.Key(1)
 	does := src.Exists() && !dst.Exists()
 	if does {
-		copyValue(dst, src, src.Expiry())
+		copyValue(dst, src)
 		src.Delete()
 	}
 	return command.Bool(does), nil
 }
 
-// copyValue replaces the key of tx by the value of from. expiry is in Unix ms; 0: never.
-func copyValue(tx *command.Tx, from *command.Tx, expiry int64) {
-	k, _ := from.Kind()
-	if k == version.String {
+// copyValue replaces the key of tx by that of from, with its expiry and all its siblings.
+func copyValue(tx, from *command.Tx) {
+	if k, _ := from.Kind(); k != version.String {
+		e := command.Replacement(k, from.Expiry())
+		datatype.Of(k).Copy(&e, from.View())
+		tx.Edit(e)
+	} else if siblings := from.Carry(); siblings != nil {
+		tx.PutSiblings(siblings)
+	} else {
 		value, _ := from.Get()
-		tx.Put(value, expiry)
-		return
+		tx.Put(value, from.Expiry())
 	}
-	e := command.Replacement(k, expiry)
-	datatype.Of(k).Copy(&e, from.View())
-	tx.Edit(e)
 }
 
 func exists(tx *command.Tx, _ *command.Call) command.Reply { return command.Bool(tx.Exists()) }

@@ -64,7 +64,7 @@ var objectCommands = []command.Command{
 			Syntax:  "key [SAMPLES count:int]",
 			Keys:    spec.Keys{spec.Key(2, "RO")},
 			Summary: "Bytes that a key takes on one replica", Cost: spec.Constant,
-			Differs: "counts the key, its siblings and their clocks",
+			Differs: "counts the key, its siblings and their clocks; SAMPLES has no effect",
 		},
 		NeedsBytes: command.NoBytes, Parse: parseMemoryUsage, Handler: ifExists(memoryUsage),
 		Touch: command.TouchNever,

@@ -2,7 +2,6 @@ package keycmd
 
 import (
 	"bytes"
-	"strconv"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/datatype"
@@ -37,12 +36,15 @@ func pageProjection(c *command.Call) version.Projection {
 }
 
 // page handles [command.Page], whose arguments are a key and a position. It answers the key's state and
-// the next position, and then a name, a value and an expiry for each field.
+// the next position, and then a name, a value and a [command.FieldArg] for each field.
 func page(tx *command.Tx, c *command.Call) command.Reply {
 	next, fields := readPage(tx.View(), c)
+	if err := c.Env.CheckCarried(nil, fields); err != nil {
+		return tx.Fail(err)
+	}
 	list := append(make([]command.Reply, 0, 2+3*len(fields)), command.Bulk(tx.WatchState()), command.Bulk(next))
 	for _, f := range fields {
-		list = append(list, command.Bulk(f.Name), command.Bulk(f.Value), command.Bulk(strconv.AppendInt(nil, f.Expiry, 10)))
+		list = append(list, command.Bulk(f.Name), command.Bulk(f.Value), command.Bulk(command.FieldArg(&f)))
 	}
 	return command.Array(list...)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
@@ -15,7 +16,7 @@ import (
 var siblingCommands = []command.Command{
 	{
 		Spec: spec.Spec{
-			Name: "dget", Group: "string", Since: spec.Own, Arity: -2, Flags: "readonly fast",
+			Name: "dget", Group: "string", Since: spec.Own, Arity: -2, Flags: "readonly fast", Counterparts: "get hget",
 			Syntax:  "key [FIELD field] [ID id] [R r:int] [WITHCLOCKS] [LOCAL]",
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Read all siblings of a key or field, with a context", Cost: spec.ValueSize,
@@ -24,7 +25,7 @@ var siblingCommands = []command.Command{
 	},
 	{
 		Spec: spec.Spec{
-			Name: "dput", Group: "string", Since: spec.Own, Arity: -3, Flags: "write denyoom",
+			Name: "dput", Group: "string", Since: spec.Own, Arity: -3, Flags: "write denyoom", Counterparts: "set hset",
 			Syntax: "key value [FIELD field] [CONTEXT context] [W w:int] " +
 				"expiration=[EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | " +
 				"PXAT unix-time-milliseconds:time]",
@@ -35,7 +36,7 @@ var siblingCommands = []command.Command{
 	},
 	{
 		Spec: spec.Spec{
-			Name: "ddel", Group: "generic", Since: spec.Own, Arity: -4, Flags: "write",
+			Name: "ddel", Group: "generic", Since: spec.Own, Arity: -4, Flags: "write", Counterparts: "del hdel",
 			Syntax:  "key CONTEXT context [FIELD field] [W w:int]",
 			Keys:    spec.Keys{spec.Key(1, "RM delete")},
 			Summary: "Delete only the siblings in a context", Cost: spec.ValueSize,
@@ -213,7 +214,15 @@ func dput(tx *command.Tx, c *command.Call) command.Reply {
 	case isCollection(tx): // the write would hide a collection that the client has not seen
 		return tx.Fail(errNeedsField(tx, "write", "DPUT key value FIELD"))
 	}
-	return writeWithContext(tx, c, replica.Change{Kind: replica.Put, Value: c.Args[2], Expiry: c.Expiry, Context: c.Context})
+	return writeWithContext(tx, c, replica.Change{Kind: replica.Put, Value: c.Args[2], Expiry: c.Expiry, Context: c.Context, Rule: ruleOfDPut(c)})
+}
+
+// ruleOfDPut marks a value as one of DPUT, once all members can read the mark.
+func ruleOfDPut(c *command.Call) version.Rule {
+	if c.Env.MayStore(peer.VersionSiblings) {
+		return version.Kept
+	}
+	return version.LastWriter
 }
 
 func ddel(tx *command.Tx, c *command.Call) command.Reply {

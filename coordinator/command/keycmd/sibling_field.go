@@ -110,6 +110,9 @@ func dputField(tx *command.Tx, c *command.Call, value []byte) command.Reply {
 	change := tx.Cell().CloseFieldGaps(k, version.FieldChange{Name: name, Value: value, Context: c.Context})
 	e := version.Edit{Kind: k, Changes: []version.FieldChange{change}}
 	if value != nil {
+		if k != version.Set { // members have no values that could conflict
+			e.Rule = ruleOfDPut(c)
+		}
 		if err := tx.CheckLimits(&e, len(name)+len(value)+command.ElementBytes); err != nil {
 			return tx.Fail(err)
 		}

@@ -2,6 +2,7 @@ package proto
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -44,6 +45,8 @@ type Framer struct {
 	NewSpool func() Spool
 	// RequestMemory refuses a command whose headers show that it would take more memory.
 	RequestMemory budget.Limit
+	// MaxCommand, unless it is 0, lowers the limit of that name.
+	MaxCommand int
 
 	maxValue int // bytes of one argument that are kept
 
@@ -285,15 +288,15 @@ func (f *Framer) hasWord(i int, word string) bool {
 // beyond the limits, or if an earlier one has done so.
 func (f *Framer) beginArgument(n int) {
 	if f.refused == "" {
-		size := f.pos - f.start + n
+		size, maxCommand := f.pos-f.start+n, cmp.Or(f.MaxCommand, MaxCommand)
 		if f.long != nil {
 			size += f.long.size
 		}
 		switch {
 		case n > f.maxValue && !f.atPayload():
 			f.refused = fmt.Sprintf("ERR argument of %d bytes is larger than the limit of %d bytes (--max-value)", n, f.maxValue)
-		case size > MaxCommand+headerAllowance:
-			f.refused = fmt.Sprintf("ERR command is larger than the limit of %d bytes", MaxCommand)
+		case size > maxCommand+headerAllowance:
+			f.refused = fmt.Sprintf("ERR command is larger than the limit of %d bytes", maxCommand)
 		case size > readBufferMax && !f.RequestMemory.Allows(f.cost(size, n)):
 			f.refused = "ERR " + f.RequestMemory.Check(f.cost(size, n)).Error()
 			f.name = f.shape.name

@@ -25,6 +25,9 @@ type Spec struct {
 	// ACL replaces the ACL category of the Group. Categories that follow from Flags are added in
 	// either case.
 	ACL string
+	// Counterparts are the commands of Redis that do to keys what an [Own] command does, separated
+	// by spaces. What forbids, renames or disables one of them also bars this command.
+	Counterparts string
 
 	Summary  string // one line, without a final period
 	Cost     Cost

@@ -381,7 +381,7 @@ func getEX(tx *command.Tx, c *command.Call) command.Reply {
 		}
 	}
 	switch {
-	case !ok, c.Options == 0, c.Options == getExPersist && tx.Expiry() == 0:
+	case !ok, c.Options == 0, c.Options == getExPersist && !tx.Expires():
 	case expiry != 0 && expiry <= c.Clock(tx):
 		tx.Delete()
 	default:

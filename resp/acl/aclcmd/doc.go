@@ -6,6 +6,6 @@
 // commit if it is queued in a MULTI: once, however often the transaction is retried, and with no
 // slot locked.
 //
-// The package must never write a node's requirepass to the cluster's table. It shows the users as
-// they hold on this node, with that password, and changes them as the cluster has them, without it.
+// The package shows the users as they hold on this node, and changes them as the cluster has them.
+// The two differ by a requirepass that the cluster has yet to take, as during an upgrade.
 package aclcmd

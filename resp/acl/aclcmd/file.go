@@ -55,8 +55,8 @@ func (f fileCommands) save(c *dispatch.Caller, _ [][]byte) any {
 		c.Server.Log.Warn("ACL SAVE has failed: the node has to be able to write in the directory of its aclfile", "err", err)
 		return errSave
 	}
-	if users, _ := c.Server.Users.Users(); c.Server.Settings().Password != "" && users.Default().NoPassword() && users.Default().Enabled() {
-		c.Server.Log.Warn("ACL SAVE has written the default user as nopass, because requirepass is not saved: " +
+	if users, _ := c.Server.Users.Users(); c.Server.Logins.Refresh().HasOwnPassword() && users.Default().NoPassword() && users.Default().Enabled() {
+		c.Server.Log.Warn("ACL SAVE has written the default user as nopass, because requirepass is not saved until the upgrade is complete: " +
 			"a server that has this file and no requirepass lets everybody in")
 	}
 	return proto.OK

@@ -22,23 +22,39 @@ func setUser(c *dispatch.Caller, args [][]byte) any {
 		if err != nil {
 			return nil, dispatch.Refusal{Err: err}
 		}
+		if slices.ContainsFunc(rules, removesOnePassword) && locksOut(old, changed, c.Server.Settings().Password) {
+			return nil, errLastPassword
+		}
 		return changed, nil
 	})
 	if err != nil {
 		return err
 	}
-	if name == acl.DefaultName && slices.ContainsFunc(rules, removesPassword) &&
-		c.Server.Settings().Password != "" && c.Server.Logins.Users().Default().Enabled() {
-		c.Server.Log.Warn("ACL SETUSER default does not remove --requirepass, which stays valid at every node that has it: " +
-			"change that setting, or turn the default user off")
+	if t := c.Server.Logins.Refresh(); name == acl.DefaultName && slices.ContainsFunc(rules, removesPassword) &&
+		t.HasOwnPassword() && t.Default().Enabled() {
+		c.Server.Log.Warn("ACL SETUSER default does not remove --requirepass until the upgrade is complete: " +
+			"change that setting at every node, or turn the default user off")
 	}
 	return proto.OK
 }
 
+const errLastPassword = command.Fault("ERR this is requirepass, and the last password of the user default: without it, no client could log in. " +
+	"Replace it with CONFIG SET requirepass, or turn the user off")
+
+// locksOut reports whether a change takes requirepass from the default user, and leaves it no way to log in.
+func locksOut(old, changed *acl.Users, requirePass string) bool {
+	u := changed.Default()
+	return requirePass != "" && slices.Contains(old.Default().Passwords(), acl.HashPassword(requirePass)) &&
+		u.Enabled() && !u.NoPassword() && len(u.Passwords()) == 0
+}
+
+func removesOnePassword(rule string) bool {
+	return strings.HasPrefix(rule, "<") || strings.HasPrefix(rule, "!")
+}
+
 // removesPassword reports whether a rule takes passwords from a user.
 func removesPassword(rule string) bool {
-	return strings.HasPrefix(rule, "<") || strings.HasPrefix(rule, "!") ||
-		slices.Contains([]string{"nopass", "resetpass", "reset"}, strings.ToLower(rule))
+	return removesOnePassword(rule) || slices.Contains([]string{"nopass", "resetpass", "reset"}, strings.ToLower(rule))
 }
 
 // deleteUsers asks the majority even for a user whom this node does not know: another node may

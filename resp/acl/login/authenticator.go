@@ -30,7 +30,7 @@ const (
 type Options struct {
 	// Users returns the cluster's users as this node has them, and what it knows of them.
 	Users func() (*acl.Users, State)
-	// RequirePass returns the node's own password for the default user, or "".
+	// RequirePass returns the node's requirepass while those users have yet to get it, or "".
 	RequirePass func() string
 	// LogDenial counts a failure, and writes it to ACL LOG.
 	LogDenial func(stats.Denial)
@@ -44,8 +44,6 @@ type Authenticator struct {
 	refreshing sync.Mutex // orders the stores to table, so that an older one never wins; guards undos
 	table      atomic.Pointer[Table]
 	undos      []undo
-
-	revoked atomic.Pointer[string] // a requirepass that the cluster's default user had, and has lost
 }
 
 // New returns an authenticator.
@@ -68,13 +66,10 @@ func (a *Authenticator) Refresh() *Table {
 }
 
 func (a *Authenticator) refresh() *Table {
-	cluster, state := a.opts.Users()
-	password, t := a.opts.RequirePass(), a.Current()
+	cluster, state, password := a.read()
+	t := a.Current()
 	if t.cluster == cluster && t.State == state && t.requirePass == password {
 		return t
-	}
-	if hasPassword(t.cluster, password) && !hasPassword(cluster, password) {
-		a.revoked.Store(&password)
 	}
 	if t = newTable(cluster, state, t.rescue, password, t.reverts); a.revertDenied(t) {
 		t = newTable(cluster, state, t.rescue, a.opts.RequirePass(), t.reverts+1)
@@ -83,20 +78,16 @@ func (a *Authenticator) refresh() *Table {
 	return t
 }
 
-// hasPassword reports whether the default user has been given a password.
-func hasPassword(users *acl.Users, password string) bool {
-	if users == nil {
-		return false
+// read returns the cluster's users with the requirepass that goes with them. Beside other users it
+// could be a revoked password, or be missing where nothing else guards the node.
+func (a *Authenticator) read() (*acl.Users, State, string) {
+	for {
+		cluster, state := a.opts.Users()
+		password := a.opts.RequirePass()
+		if again, _ := a.opts.Users(); again == cluster {
+			return cluster, state, password
+		}
 	}
-	u := users.Lookup(acl.DefaultName)
-	return !u.NoPassword() && u.Accepts([]byte(password))
-}
-
-// KeepsRevokedPassword reports whether requirepass keeps a password valid that the default user has
-// lost since this node's start.
-func (a *Authenticator) KeepsRevokedPassword() bool {
-	t, revoked := a.Refresh(), a.revoked.Load()
-	return revoked != nil && hasPassword(t.Users, *revoked) && !hasPassword(t.cluster, *revoked)
 }
 
 // Users returns the users that are in force on this node.

@@ -1,6 +1,6 @@
 // Package login decides who a client is. AUTH, HELLO, client certificates, the Sentinel port and
-// HTTP all log in through one [Authenticator], which adds the node's requirepass to the cluster's
-// users, counts and logs failures, and rate-limits them (throttle.go).
+// HTTP all log in through one [Authenticator], which counts and logs failures, and rate-limits
+// them (throttle.go). It adds the node's requirepass to the cluster's users until they have it.
 //
 // A [Login] outlives changes to the users: [Table.Renew] tells what has become of it. Package acl
 // decides what its user may do.

@@ -6,8 +6,8 @@ import (
 	"github.com/dynaring/dynaring/resp/acl"
 )
 
-// Table is the users that are in force on this node: the cluster's, with requirepass added to the
-// default user. It never changes.
+// Table is the users that are in force on this node: the cluster's, with a requirepass that
+// they have yet to get. It never changes.
 type Table struct {
 	*acl.Users
 	State State
@@ -25,6 +25,9 @@ func newTable(cluster *acl.Users, state State, rescue *acl.User, requirePass str
 	}
 }
 
+// HasOwnPassword reports whether the default user has a password that holds at this node alone.
+func (t *Table) HasOwnPassword() bool { return t.requirePass != "" }
+
 // Login is a successful login. The zero value is none.
 type Login struct {
 	User *acl.User // as of the table that has made or renewed the login
@@ -35,10 +38,9 @@ type Login struct {
 
 // credentials are what a client has shown.
 type credentials struct {
-	kind        credentialsKind
-	hash        [sha256.Size]byte // of its password
-	requirePass string            // the node's at that time, as a later one does not end logins
-	reverts     int               // of the table at that time
+	kind    credentialsKind
+	hash    [sha256.Size]byte // of its password
+	reverts int               // of the table at that time
 }
 
 type credentialsKind uint8
@@ -68,7 +70,7 @@ func (t *Table) logIn(name string, c credentials) (Login, bool) {
 	case t.State == Current:
 		return Login{User: u}, true
 	}
-	c.requirePass, c.reverts = t.requirePass, t.reverts
+	c.reverts = t.reverts
 	return Login{User: u, provisional: &c}, true
 }
 
@@ -77,8 +79,7 @@ func (t *Table) logIn(name string, c credentials) (Login, bool) {
 // not have given it. As in Redis, a login does not end because its user is disabled or loses the
 // password.
 func (t *Table) Renew(l Login) (Login, bool) {
-	name := l.User.Name()
-	u := t.Lookup(name)
+	u := t.Lookup(l.User.Name())
 	switch {
 	case l.isRescue && l.User == t.rescue:
 		return l, true
@@ -88,18 +89,10 @@ func (t *Table) Renew(l Login) (Login, bool) {
 		return Login{}, false
 	case l.provisional == nil:
 		return Login{User: u}, true
-	case l.provisional.reverts != t.reverts, !l.provisional.admit(t.userWith(name, l.provisional.requirePass)):
+	case l.provisional.reverts != t.reverts, !l.provisional.admit(u):
 		return Login{}, false
 	case t.State == Current:
 		return Login{User: u}, true
 	}
 	return Login{User: u, provisional: l.provisional}, true
-}
-
-// userWith returns a user as it would be with another requirepass; nil if there is none.
-func (t *Table) userWith(name, requirePass string) *acl.User {
-	if name == acl.DefaultName && requirePass != "" {
-		return t.cluster.Default().WithPassword(requirePass)
-	}
-	return t.cluster.Lookup(name)
 }

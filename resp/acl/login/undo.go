@@ -87,7 +87,7 @@ func (a *Authenticator) Confirm(ctx context.Context, l Login, permit func(*acl.U
 }
 
 // revertDenied reverts all provisional settings if a table denies one of them, and reports whether
-// it did. Later ones may depend on it: it may have set requirepass.
+// it did. Later ones may depend on it.
 func (a *Authenticator) revertDenied(t *Table) bool {
 	denied := slices.ContainsFunc(a.undos, func(u undo) bool {
 		_, err := t.permitIn(u.login, u.permit)

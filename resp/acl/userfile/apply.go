@@ -3,6 +3,9 @@ package userfile
 import (
 	"bytes"
 	"context"
+	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dynaring/dynaring/resp/acl"
@@ -13,12 +16,17 @@ import (
 // retryEvery is how often a node tries again what the cluster or its disk has refused.
 const retryEvery = time.Second
 
+// connectedPoll is how often a node looks whether all members are connected, while it waits for that.
+const connectedPoll = 100 * time.Millisecond
+
 // progress is what Run has done since the node's start.
 type progress struct {
 	recorded bool    // the history has had its chance to learn of the file
 	latest   digest  // of the history, when the ACL file was last compared with it
 	failure  string  // the last that was logged
 	warnedOf warning // the last that was logged
+
+	revokesRequirePass bool // the file would, and the log has said so
 }
 
 type warning struct {
@@ -26,8 +34,11 @@ type warning struct {
 	problem Problem
 }
 
-// Run seeds the cluster's users or applies a changed file, and keeps the node's record current,
-// until ctx ends.
+// ErrRefused ends Run: a node must not serve on as if an edited file were in force.
+var ErrRefused = errors.New("the file of users has changed, and is not applied")
+
+// Run seeds the cluster's users, applies a changed file or requirepass, and keeps the node's records
+// current, until ctx ends. It fails only with [ErrRefused].
 func (l *Loader) Run(ctx context.Context) error {
 	select {
 	case <-l.table.Learnt():
@@ -35,19 +46,27 @@ func (l *Loader) Run(ctx context.Context) error {
 		return nil
 	}
 	for p := new(progress); ; {
+		var upgraded <-chan struct{}
+		if l.situation().requirePass.isDue() || l.upgrade.IsHeld() {
+			upgraded = l.upgrade.Changed()
+		}
+		err := l.exclusively(ctx, func() error { return l.reconcile(ctx, p) })
+		switch {
+		case errors.Is(err, ErrRefused):
+			return err
+		case err != nil && ctx.Err() == nil && err.Error() != p.failure:
+			p.failure = err.Error()
+			l.log.Warn("cannot compare requirepass and the file of users with the cluster's users yet", "err", err)
+		}
 		var retry <-chan time.Time
-		if file, _ := l.state(); file.digest != "" {
-			err := l.exclusively(ctx, func() error { return l.reconcile(ctx, p) })
-			if err != nil && ctx.Err() == nil && err.Error() != p.failure {
-				p.failure = err.Error()
-				l.warnOfFailure(err)
-			}
-			if err != nil || !p.recorded && l.table.Changed() { // the latter waits until the table is current
-				retry = time.After(retryEvery)
-			}
+		if file, _ := l.state(); err != nil || file.digest != "" && !p.recorded && l.table.Changed() { // the latter waits until the table is current
+			retry = time.After(retryEvery)
+		} else if l.needsMemberKey(l.situation()) {
+			retry = time.After(connectedPoll)
 		}
 		select {
 		case <-retry:
+		case <-upgraded:
 		case <-l.woken:
 		case <-l.table.Changes():
 		case <-ctx.Done():
@@ -56,22 +75,26 @@ func (l *Loader) Run(ctx context.Context) error {
 	}
 }
 
-func (l *Loader) warnOfFailure(err error) {
-	if l.table.Changed() {
-		l.log.Warn("cannot compare the file with the cluster's users yet", "err", err)
-	} else {
-		l.log.Warn("the users of the file hold only on this node until the cluster takes them", "err", err)
-	}
-}
-
 // wake makes Run look again. It does not block.
 func (l *Loader) wake() { wakeup.Signal(l.woken) }
 
-// reconcile does what the file and the cluster's users call for now.
+// reconcile does what the node's settings and the cluster's users call for now.
 func (l *Loader) reconcile(ctx context.Context, p *progress) error {
-	if err := l.saveRecord(); err != nil { // first, so that the next start knows what may have been applied
+	if err := l.saveRecords(); err != nil { // first, so that the next start knows what may have been applied
 		return err
 	}
+	if err := l.reconcilePassword(ctx); err != nil {
+		return err
+	}
+	if file, _ := l.state(); file.digest != "" {
+		if err := l.reconcileFile(ctx, p); err != nil {
+			return err
+		}
+	}
+	return l.reconcileMemberKey(ctx)
+}
+
+func (l *Loader) reconcileFile(ctx context.Context, p *progress) error {
 	if file, _ := l.state(); !l.table.Changed() {
 		if file.empty { // it must not use up the seed
 			return nil
@@ -81,14 +104,15 @@ func (l *Loader) reconcile(ctx context.Context, p *progress) error {
 		}
 		l.log.Info("the cluster's users are seeded")
 	}
-	s := l.situation()
-	if s.record.isDue() && s.file.digest == s.record.Started || !p.recorded && s.isUnrecorded() {
-		if err := l.applyStart(ctx, s); err != nil {
+	s := l.fileSituation()
+	isDue := s.record.isDue() || s.isFirst() && s.refusal() == ""
+	if isDue && s.file.digest == s.record.Started || !p.recorded && s.isUnrecorded() {
+		if err := l.applyStart(ctx, s.file); err != nil {
 			return err
 		}
 	}
 	if _, state := l.table.Users(); state != login.Current { // they may agree only with an outdated table
-		return l.saveRecord()
+		return l.saveRecords()
 	}
 	p.recorded = true
 	l.followLatest(p)
@@ -97,7 +121,8 @@ func (l *Loader) reconcile(ctx context.Context, p *progress) error {
 		l.settle(s.file)
 	}
 	l.warnOfDifferences(s, problem, p)
-	return l.saveRecord()
+	l.warnOfRevocation(s, p)
+	return l.saveRecords()
 }
 
 // followLatest notices that the ACL file has become the one that another node has applied. Else the
@@ -113,41 +138,88 @@ func (l *Loader) followLatest(p *progress) {
 }
 
 // applyStart decides on the cluster's latest users, which this node's copy need not be.
-func (l *Loader) applyStart(ctx context.Context, s situation) error {
-	var after situation
-	err := l.table.ChangeWithHistory(ctx, func(users *acl.Users, stored []byte) (*acl.Users, []byte) {
-		s.users, s.history = users, decode[history](stored)
-		if after = s.afterStart(); after.history.latest() == "" {
-			return users, stored
-		}
-		return after.users, encode(after.history)
+func (l *Loader) applyStart(ctx context.Context, file content) error {
+	var before situation
+	after, err := l.change(ctx, func(s situation) (situation, error) {
+		s.file = file
+		before = s
+		return s.afterStart(), nil
 	})
 	if err != nil {
 		return err
 	}
-	if after.users != s.users {
-		l.log.Info("the file has changed since the last start, and is applied to the cluster's users", "file", s.file.source.name())
+	if after.users != before.users {
+		l.log.Info("the file has changed since the last start, and is applied to the cluster's users", "file", file.source.name())
 	}
-	if after.agrees() {
-		l.setRecord(settledRecord(s.file))
-	} else {
-		s.record.Refused = true
-		l.setRecord(s.record)
+	switch {
+	case after.agrees():
+		l.setRecord(settledRecord(file))
+	case after.record.isDue():
+		return fmt.Errorf("%w: %s: %s. It differs in the users %s. Correct it, or start with the previous file, then put this one in its place and run ACL LOAD",
+			ErrRefused, file.source.name(), after.refusal(), acl.ListNames(after.differences()))
 	}
 	return nil
 }
 
-// situation returns the file as it was last read, beside this node's copy of the users.
+// change changes the cluster's latest users and their history, and returns the outcome. The node's
+// requirepass has its effect first, and again if a file no longer overrules it, so that the cluster
+// is not open in between. do may be called several times.
+func (l *Loader) change(ctx context.Context, do func(situation) (situation, error)) (after situation, err error) {
+	var before, guarded situation
+	err = l.table.ChangeWithHistory(ctx, func(users *acl.Users, stored []byte) (_ *acl.Users, _ []byte, err error) {
+		before = l.fileSituation()
+		before.users, before.history = users, decode[history](stored)
+		guarded = l.guard(before)
+		if after, err = do(guarded); err != nil {
+			return nil, nil, err
+		}
+		after = l.guard(after)
+		had, has := users.Default().Passwords(), after.users.Default().Passwords()
+		if !slices.Equal(had, has) && (len(after.history.Passwords.Seen) > 0 || l.upgrade.MayStore()) {
+			after.history.Passwords = after.history.Passwords.afterChange(had, has)
+		}
+		if h := after.history; h.latest() != "" || len(h.Passwords.Seen) > 0 || h.Passwords.Version > 0 || h.MemberKey != "" {
+			stored = encode(after.history)
+		}
+		return after.users, stored, nil
+	})
+	if err == nil {
+		l.settlePassword(before, guarded)
+	}
+	return after, err
+}
+
+// guard returns the situation once the node's requirepass has had the effect that the upgrade allows.
+func (l *Loader) guard(s situation) situation {
+	if s.passwordEffect() != keepPasswords && l.upgrade.MayStore() {
+		return s.afterRequirePass()
+	}
+	return s
+}
+
+// situation returns the node's settings as they were last read, beside this node's copy of the users.
+// Each login calls it.
 func (l *Loader) situation() situation {
-	file, r := l.state()
 	users, stored := l.table.History()
-	return situation{file, r, l.resumed, users, decode[history](stored), l.parser().Commands}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !bytes.Equal(stored, l.mu.stored) {
+		l.mu.stored, l.mu.history = stored, decode[history](stored)
+	}
+	return situation{file: l.mu.file, record: l.mu.record, resumed: l.resumed, requirePass: l.requirePassLocked(), users: users, history: l.mu.history}
+}
+
+// fileSituation is situation with the server's commands, by which users are compared.
+func (l *Loader) fileSituation() situation {
+	s := l.situation()
+	s.commands = l.parser().Commands
+	return s
 }
 
 // review returns the situation and its problem. Before it reports one it reads the ACL file anew:
 // the operator may have mended all copies, and run ACL LOAD at another node.
 func (l *Loader) review() (situation, Problem) {
-	s := l.situation()
+	s := l.fileSituation()
 	problem := s.problem()
 	if problem == "" || s.file.source.File == "" {
 		return s, problem
@@ -187,16 +259,37 @@ func (l *Loader) warnOfDifferences(s situation, problem Problem, p *progress) {
 	}
 }
 
-// saveRecord stores the record, if it has changed.
-func (l *Loader) saveRecord() error {
-	_, r := l.state()
-	row := encode(r)
-	if bytes.Equal(row, l.savedRecord) {
+// warnOfRevocation tells of a requirepass that is valid although the file does not list it, as after an upgrade.
+func (l *Loader) warnOfRevocation(s situation, p *progress) {
+	revokes := s.fileRevokesRequirePass()
+	if revokes && !p.revokesRequirePass {
+		l.log.Warn("requirepass is valid only until the file of users is next applied, because that does not list it for the user default: "+
+			"add it there, or move its clients", "file", s.file.source.name())
+	}
+	p.revokesRequirePass = revokes
+}
+
+// saveRecords stores the records that have changed.
+func (l *Loader) saveRecords() error {
+	s := l.situation()
+	if s.file.digest != "" {
+		if err := l.saveRow(recordKey, encode(s.record)); err != nil {
+			return err
+		}
+	}
+	if s.requirePass.record.Origin == fromUpgrade {
+		return l.saveRow(passwordRecordKey, nil)
+	}
+	return l.saveRow(passwordRecordKey, encode(s.requirePass.record))
+}
+
+func (l *Loader) saveRow(key string, row []byte) error {
+	if bytes.Equal(row, l.savedRows[key]) {
 		return nil
 	}
-	err := l.store.PutMeta(recordKey, row)
+	err := l.store.PutMeta(key, row)
 	if err == nil {
-		l.savedRecord = row
+		l.savedRows[key] = row
 	}
 	return err
 }

@@ -5,28 +5,40 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"slices"
+	"strconv"
 
 	"github.com/dynaring/dynaring/resp/acl"
 )
 
-// maxApplied is how many applied files the cluster remembers.
+// maxApplied is how many applied files the cluster remembers, and how many passwords.
 const maxApplied = 256
 
-// digest identifies a table of users; "": none.
+// digest identifies a table of users, a user or a password; "": none.
 type digest string
 
-func digestOf(users *acl.Users) digest {
-	sum := sha256.Sum256(users.Encode())
-	return digest(hex.EncodeToString(sum[:16]))
+func shorten(sum [sha256.Size]byte) digest { return digest(hex.EncodeToString(sum[:16])) }
+
+func digestOf(users *acl.Users) digest { return shorten(sha256.Sum256(users.Encode())) }
+
+func digestOfUser(u *acl.User) digest { return digest(strconv.FormatUint(u.Digest(), 16)) }
+
+// appendNewest returns a list that has d at its end and nowhere else, and at most maxApplied entries.
+func appendNewest(list []digest, d digest) []digest {
+	list = append(slices.DeleteFunc(slices.Clone(list), func(other digest) bool { return other == d }), d)
+	return list[max(0, len(list)-maxApplied):]
 }
 
-// history is what the cluster remembers of files. It is stored with the users, and changes with them.
+// history is what the cluster remembers of files and of requirepass. It is stored with the users, and
+// changes with them.
 type history struct {
 	Applied []digest // the latest is the last
 	// Overridden are those that were replaced by a node that never had them, so that nobody knows
 	// which of the two files is the newer.
 	Overridden []digest `json:",omitempty"`
-	Table      digest   // the users as the latest file has left them
+	Table      digest   // the users as the latest file has left them, and requirepass after it
+
+	Passwords passwordHistory `json:",omitzero"`
+	MemberKey string          `json:",omitempty"` // see member_key.go
 }
 
 func (h history) latest() digest {
@@ -38,17 +50,17 @@ func (h history) latest() digest {
 
 // with returns the history after a file has led to users.
 func (h history) with(file digest, users *acl.Users) history {
-	applied := append(slices.DeleteFunc(slices.Clone(h.Applied), func(d digest) bool { return d == file }), file)
-	applied = applied[max(0, len(applied)-maxApplied):]
+	applied := appendNewest(h.Applied, file)
 	overridden := slices.DeleteFunc(slices.Clone(h.Overridden), func(d digest) bool { return d == file || !slices.Contains(applied, d) })
-	return history{applied, overridden, digestOf(users)}
+	h.Applied, h.Overridden, h.Table = applied, overridden, digestOf(users)
+	return h
 }
 
 // record is what a node remembers of its own file. The file is in one of three states:
 //
 //	settled  Started == Settled: it was applied, or agreed with the cluster's users at some time
-//	due      it has changed, and the node has yet to apply or refuse it
-//	refused  it is left to the operator
+//	due      it has changed, and the node has to apply it or to stop
+//	refused  it may be of any age, as on a new disk, and is left to the operator
 type record struct {
 	Started digest // the file at the last start, ACL LOAD or ACL SAVE
 	Settled digest // the last file that was settled
@@ -65,28 +77,31 @@ func settledRecord(c content) record {
 }
 
 // afterStart returns the record of a node that starts with a file.
-func (r record) afterStart(c content) record {
+func (r record) afterStart(c content, mayBeOld bool) record {
+	next := record{Started: c.digest, Names: r.Names}
 	switch {
 	case c.digest == r.Saving:
 		return settledRecord(c)
 	case c.digest == r.Started:
 		return r
-	case r.Started == "": // a new disk, or the upgrade: the file may be of any age
-		return record{Started: c.digest, Refused: true}
+	case mayBeOld:
+		next.Refused = true
 	case r.isDue(): // that file may have been applied, so Settled says nothing any more
-		return record{Started: c.digest, Refused: c.digest == r.Settled, Names: r.Names}
+		next.Refused = c.digest == r.Settled
+	default:
+		next.Settled = r.Settled
 	}
-	return record{Started: c.digest, Settled: r.Settled, Names: r.Names}
+	return next
 }
 
 // encode returns the stored form of a history or a record, which hold plain values only.
-func encode[T history | record](v T) []byte {
+func encode[T history | record | passwordRecord](v T) []byte {
 	b, _ := json.Marshal(v)
 	return b
 }
 
 // decode returns the zero value for what it cannot read, by which no file is applied.
-func decode[T history | record](b []byte) (v T) {
+func decode[T history | record | passwordRecord](b []byte) (v T) {
 	if json.Unmarshal(b, &v) != nil {
 		return *new(T)
 	}

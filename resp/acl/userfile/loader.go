@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/acl/aclcmd"
@@ -32,7 +33,7 @@ type Table interface {
 	Seed(ctx context.Context) error
 	// ChangeWithHistory changes the latest users and their history at once. It may call change
 	// several times, and may have taken effect although it fails.
-	ChangeWithHistory(ctx context.Context, change func(*acl.Users, []byte) (*acl.Users, []byte)) error
+	ChangeWithHistory(ctx context.Context, change func(*acl.Users, []byte) (*acl.Users, []byte, error)) error
 }
 
 // Store is the node's data directory.
@@ -43,36 +44,54 @@ type Store interface {
 
 // Options configure a [Loader].
 type Options struct {
-	Source Source
-	Table  Table
-	Store  Store
-	Parser func() acl.Parser // with the server's commands and current settings
-	Logger *slog.Logger
+	Source      Source
+	RequirePass string
+	Joining     bool // the data directory is new, or a stale copy
+
+	// AllConnected reports whether this node is connected to all members. nil: they have a cluster secret.
+	AllConnected func() bool
+
+	Upgrade Upgrade
+	Table   Table
+	Store   Store
+	Parser  func() acl.Parser // with the server's commands and current settings
+	Logger  *slog.Logger
 }
 
-// Loader moves users between a node's files and the cluster's table.
+// Loader moves users and passwords between a node's settings and the cluster's table.
 type Loader struct {
-	table   Table
-	store   Store
-	parser  func() acl.Parser
-	log     *slog.Logger
-	woken   chan struct{}
-	resumed bool // set by Open: the file is that of the last start
+	table        Table
+	store        Store
+	upgrade      Upgrade
+	joining      bool
+	allConnected func() bool
+	parser       func() acl.Parser
+	log          *slog.Logger
+	woken        chan struct{}
+	resumed      bool // set by Open: the file is that of the last start
 
-	busy        chan struct{} // a mutex for changes of the record and the ACL file, held across I/O
-	savedRecord []byte
+	busy      chan struct{}     // a mutex for changes of the record and the ACL file, held across I/O
+	savedRows map[string][]byte // the records, as the store has them
 
 	mu struct {
 		sync.Mutex
-		file   content // as the node last read it; without a digest if there is none
-		record record
+		file        content // as the node last read it; without a digest if there is none
+		record      record
+		requirePass requirePass
+		noticedAt   time.Time // when it was last read
+
+		stored  []byte // the history that was last decoded
+		history history
 	}
 }
 
-// New returns a Loader, which has to be opened before any other use.
+// New returns a Loader, which has to be opened before it changes anything.
 func New(o Options) *Loader {
-	l := &Loader{table: o.Table, store: o.Store, parser: o.Parser, log: o.Logger, woken: make(chan struct{}, 1), busy: make(chan struct{}, 1)}
-	l.mu.file.source = o.Source
+	l := &Loader{
+		table: o.Table, store: o.Store, upgrade: o.Upgrade, joining: o.Joining, allConnected: o.AllConnected, parser: o.Parser, log: o.Logger,
+		woken: make(chan struct{}, 1), busy: make(chan struct{}, 1), savedRows: map[string][]byte{},
+	}
+	l.mu.file, l.mu.requirePass.password = content{source: o.Source, users: acl.Initial()}, o.RequirePass
 	return l
 }
 
@@ -108,21 +127,32 @@ func (l *Loader) exclusively(ctx context.Context, do func() error) error {
 }
 
 // Open reads the source, and makes its users the table's initial ones.
-func (l *Loader) Open() (err error) {
-	if l.savedRecord, err = l.store.GetMeta(recordKey); err != nil {
-		return err
-	}
+func (l *Loader) Open() error {
 	before, _ := l.state()
-	if err := l.read(before.source); err != nil && !before.source.Optional {
+	if err := before.source.ValidateForNewNode(); err != nil && l.joining {
 		return err
-	} else if err != nil {
-		l.log.Warn("ignoring the users of the configuration file, so only --requirepass protects this node", "err", err)
 	}
-	r := decode[record](l.savedRecord)
+	row, err := l.store.GetMeta(recordKey)
+	if err != nil {
+		return err
+	}
+	if err := l.openPassword(); err != nil {
+		return err
+	}
+	if err := l.read(before.source); err != nil {
+		return err
+	}
+	r := decode[record](row)
 	if file, _ := l.state(); file.digest != "" {
-		r, l.resumed = r.afterStart(file), file.digest == r.Started
+		// A first file is known to be new only if the node has run this release without one.
+		mayBeOld := l.joining || r.Started == "" && l.situation().requirePass.record.Origin != fromRecord
+		r, l.resumed = r.afterStart(file, mayBeOld), file.digest == r.Started
 	}
+	l.savedRows[recordKey] = row
 	l.setRecord(r)
+	if l.joining { // once the node has joined, only the records tell that its settings came with a new disk
+		return l.saveRecords()
+	}
 	return nil
 }
 
@@ -166,11 +196,12 @@ func (l *Loader) Load(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		err = l.table.ChangeWithHistory(ctx, func(users *acl.Users, stored []byte) (*acl.Users, []byte) {
-			users = users.Load(file.users)
-			h := decode[history](stored).with(file.digest, users)
-			h.Overridden = nil // the operator has chosen
-			return users, encode(h)
+		_, err = l.change(ctx, func(s situation) (situation, error) {
+			s.file = file
+			s.users = s.users.Load(s.fileUsers())
+			s.history = s.history.with(file.digest, s.users)
+			s.history.Overridden = nil // the operator has chosen
+			return s, nil
 		})
 		if err == nil {
 			l.finish(file)
@@ -181,7 +212,7 @@ func (l *Loader) Load(ctx context.Context) error {
 
 // finish settles the file of a command that has taken effect.
 func (l *Loader) finish(file content) {
-	if l.settle(file); l.saveRecord() != nil {
+	if l.settle(file); l.saveRecords() != nil {
 		l.wake() // Run reports the error, and tries again
 	}
 }
@@ -192,11 +223,15 @@ func (l *Loader) Save() error {
 	if last.source.File == "" {
 		return aclcmd.ErrNoFile
 	}
-	return l.exclusively(context.Background(), func() error {
-		users, state := l.table.Users()
-		if !state.Learnt() {
+	ctx := context.Background()
+	return l.exclusively(ctx, func() error {
+		if _, state := l.table.Users(); !state.Learnt() {
 			return errors.New("this node has not learnt the cluster's users yet")
 		}
+		if err := l.reconcilePassword(ctx); err != nil {
+			return err
+		}
+		users, _ := l.table.Users()
 		var text strings.Builder
 		for u := range users.All() {
 			text.WriteString(l.parser().Commands.FormatLine(u) + "\n")
@@ -208,13 +243,31 @@ func (l *Loader) Save() error {
 		_, r := l.state()
 		r.Saving = file.digest // after a crash, the next start must not take the saved file for a change
 		l.setRecord(r)
-		if err := l.saveRecord(); err != nil {
+		if err := l.saveRecords(); err != nil {
 			return err
 		}
 		if err := atomicfile.Replace(last.source.File, []byte(text.String())); err != nil {
 			return err
 		}
 		l.finish(file)
+		l.recordSaved(ctx)
 		return nil
 	})
+}
+
+// recordSaved makes a saved file the cluster's latest. Else an edit that leads back to the file
+// before it would seem to be applied already. A file is worth saving without a majority too.
+func (l *Loader) recordSaved(ctx context.Context) {
+	if !l.fileSituation().isUnrecorded() {
+		return
+	}
+	_, err := l.change(ctx, func(s situation) (situation, error) {
+		if s.isUnrecorded() {
+			s = s.afterStart()
+		}
+		return s, nil
+	})
+	if err != nil {
+		l.log.Warn("the cluster learns of the saved file only at this node's next start", "err", err)
+	}
 }

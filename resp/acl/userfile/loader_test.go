@@ -52,28 +52,46 @@ type register struct {
 	faults
 	users   *acl.Users // nil: never changed
 	history []byte
+	held    bool // some member runs the previous release
 }
+
+// upgrade is the register as an Upgrade.
+type upgrade struct{ *register }
+
+func (u upgrade) IsHeld() bool           { return u.held }
+func (u upgrade) MayStore() bool         { return !u.held }
+func (upgrade) Changed() <-chan struct{} { return nil }
 
 // table is one node's Table and Store.
 type table struct {
 	*register
 	initial        *acl.Users
 	initialHistory []byte
-	row            []byte
+	rows           map[string][]byte
+	stale          *register // what the node goes by while it reaches no majority
 }
 
-func (t *table) Users() (*acl.Users, login.State)     { return cmp.Or(t.users, t.initial), login.Current }
-func (t *table) Changes() <-chan struct{}             { return nil }
-func (t *table) Changed() bool                        { return t.users != nil }
-func (t *table) SetInitial(u *acl.Users, h []byte)    { t.initial, t.initialHistory = u, h }
-func (t *table) GetMeta(string) ([]byte, error)       { return t.row, nil }
-func (t *table) PutMeta(_ string, value []byte) error { return t.write(func() { t.row = value }) }
+func (t *table) Changes() <-chan struct{}           { return nil }
+func (t *table) Changed() bool                      { return t.users != nil }
+func (t *table) SetInitial(u *acl.Users, h []byte)  { t.initial, t.initialHistory = u, h }
+func (t *table) GetMeta(key string) ([]byte, error) { return t.rows[key], nil }
+func (t *table) PutMeta(key string, value []byte) error {
+	return t.write(func() { t.rows[key] = value })
+}
+
+func (t *table) Users() (*acl.Users, login.State) {
+	if t.stale != nil {
+		return t.stale.users, login.LastKnown
+	}
+	return cmp.Or(t.users, t.initial), login.Current
+}
 
 func (t *table) History() (*acl.Users, []byte) {
-	if t.users == nil {
+	known := cmp.Or(t.stale, t.register)
+	if known.users == nil {
 		return t.initial, t.initialHistory
 	}
-	return t.users, t.history
+	return known.users, known.history
 }
 
 func (t *table) Learnt() <-chan struct{} {
@@ -83,11 +101,17 @@ func (t *table) Learnt() <-chan struct{} {
 }
 
 func (t *table) Seed(ctx context.Context) error {
-	return t.ChangeWithHistory(ctx, func(u *acl.Users, h []byte) (*acl.Users, []byte) { return u, h })
+	return t.ChangeWithHistory(ctx, func(u *acl.Users, h []byte) (*acl.Users, []byte, error) { return u, h, nil })
 }
 
-func (t *table) ChangeWithHistory(_ context.Context, change func(*acl.Users, []byte) (*acl.Users, []byte)) error {
-	users, history := change(t.History())
+func (t *table) ChangeWithHistory(_ context.Context, change func(*acl.Users, []byte) (*acl.Users, []byte, error)) error {
+	if t.stale != nil {
+		return errFault
+	}
+	users, history, err := change(t.History())
+	if err != nil {
+		return err
+	}
 	return t.write(func() { t.users, t.history = users, history })
 }
 
@@ -95,11 +119,14 @@ func (t *table) ChangeWithHistory(_ context.Context, change func(*acl.Users, []b
 type rig struct {
 	rapid.TB
 	table
-	source Source
-	parser acl.Parser
-	log    bytes.Buffer
-	loader *Loader
-	done   progress
+	source       Source
+	requirePass  string
+	allConnected func() bool
+	joining      bool // at the next start
+	parser       acl.Parser
+	log          bytes.Buffer
+	loader       *Loader
+	done         progress
 }
 
 func newRig(t *testing.T, text string) *rig {
@@ -109,9 +136,13 @@ func newRig(t *testing.T, text string) *rig {
 func newMember(t rapid.TB, cluster *register, file, text string) *rig {
 	r := &rig{TB: t, source: Source{File: file}, parser: acl.Parser{Commands: new(acl.Catalog)}}
 	r.table = table{register: cluster, initial: acl.Initial()}
+	r.wipe()
 	r.write(text)
 	return r
 }
+
+// wipe gives the node a new disk.
+func (r *rig) wipe() { r.rows, r.joining = map[string][]byte{}, true }
 
 func (r *rig) must(err error) {
 	r.Helper()
@@ -126,10 +157,12 @@ func (r *rig) open() *Loader {
 	r.Helper()
 	r.done = progress{}
 	r.loader = New(Options{
-		Source: r.source, Table: &r.table, Store: &r.table, Parser: func() acl.Parser { return r.parser },
+		Source: r.source, RequirePass: r.requirePass, Joining: r.joining, Upgrade: upgrade{r.register}, AllConnected: r.allConnected,
+		Table: &r.table, Store: &r.table, Parser: func() acl.Parser { return r.parser },
 		Logger: slog.New(slog.NewTextHandler(&r.log, nil)),
 	})
 	r.must(r.loader.Open())
+	r.joining = false
 	return r.loader
 }
 
@@ -146,11 +179,17 @@ func (r *rig) restartWith(text string) {
 
 // setUser is ACL SETUSER.
 func (r *rig) setUser(name string, rules ...string) {
-	r.must(r.ChangeWithHistory(context.Background(), func(u *acl.Users, h []byte) (*acl.Users, []byte) {
-		u, err := r.parser.SetUser(u, name, rules...)
-		r.must(err)
-		return u, h
-	}))
+	r.must(r.loader.ChangeUsers(context.Background(), func(u *acl.Users) (*acl.Users, error) { return r.parser.SetUser(u, name, rules...) }))
+}
+
+// wantRefusal restarts the node with a file that must stop it.
+func (r *rig) wantRefusal(text string, why Problem) {
+	r.Helper()
+	r.write(text)
+	r.open()
+	if err := r.reconcile(); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), string(why)) {
+		r.Errorf("the start ends with %v, want %q", err, why)
+	}
 }
 
 func (r *rig) wantProblem(want Problem) {
@@ -183,11 +222,11 @@ func TestSeedWaitsForTheCluster(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, "user ann on >1")
+		l := r.open()
 		r.in = 2 // after the record
 		time.AfterFunc(time.Minute, func() { r.failed.Store(false) })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		l := r.open()
 		r.wantLogins("ann:1 default:123")
 		r.must(l.Run(ctx))
 		if log := r.log.String(); !r.Changed() || strings.Count(log, "WARN") != 1 || !strings.Contains(log, "no majority") {
@@ -243,16 +282,6 @@ func TestLoadOfUserLines(t *testing.T) {
 	r.must(l.Reload(Source{Lines: acl.SplitLines("redis.conf", "user default on >2 "+hash), RequirePassHash: hash}))
 	r.must(l.Load(t.Context()))
 	r.wantLogins("default:2")
-}
-
-func TestOptionalUsersMayBeUnreadable(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, "user ann +nosuch")
-	r.source.Optional = true
-	r.open()
-	if !strings.Contains(r.log.String(), "users.acl:1") {
-		t.Errorf("log:\n%s", &r.log)
-	}
 }
 
 func TestFilesAsPeopleSaveThem(t *testing.T) {

@@ -2,6 +2,7 @@ package userfile
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -45,39 +46,80 @@ func TestRollingRestartAndRollback(t *testing.T) {
 		n.wantLogins("ann:2 default:123")
 		wantProblems(nodes, "", "", "")
 	}
-	for range 2 {
-		nodes[0].restartWith("# the same as the first\nuser bob on >1\nuser ann  on >1")
-		wantProblems(nodes, appliedBefore, "", "")
+	for _, n := range nodes {
+		n.restartWith("# the same as the first\nuser bob on >1\nuser ann  on >1")
+		n.wantLogins("ann:1 bob:1 default:123")
+		wantProblems(nodes, "", "", "")
 	}
-	nodes[1].restartWith("")
-	wantProblems(nodes, appliedBefore, noUsers, "")
-	nodes[1].restartWith(file2)
+}
+
+func TestOldFileIsNotApplied(t *testing.T) {
+	t.Parallel()
+	nodes := threeNodes(t)
+	nodes[0].restartWith(file2)
+	nodes[0].restartWith(file3)
+	for range 2 {
+		nodes[1].wantRefusal(file2, appliedBefore)
+	}
+	nodes[1].restartWith(file3)
+	nodes[2].wipe()
+	nodes[2].restartWith(file2)
+	wantProblems(nodes, "", "", appliedBefore)
+	nodes[0].wantLogins("ann:3 default:123")
+	nodes[2].must(nodes[2].loader.Load(t.Context()))
 	nodes[0].wantLogins("ann:2 default:123")
-	nodes[0].must(nodes[0].loader.Load(t.Context()))
-	nodes[0].wantLogins("ann:1 bob:1 default:123")
 	wantProblems(nodes, "", "", "")
 }
 
-func TestCommandsWin(t *testing.T) {
+func TestStartNeverLetsEverybodyIn(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, "")
+	r.restartWith(file1)
+	r.setUser("default", ">1")
+	r.wantRefusal("", noUsers)
+	r.wantRefusal(file2, opensDefault)
+	r.wantLogins("ann:1 bob:1 default:1")
+	r.restartWith(file2 + "\nuser default off")
+	r.wantLogins("ann:2 default:")
+}
+
+func TestOnlyEditedFileReplacesCommands(t *testing.T) {
 	t.Parallel()
 	nodes := threeNodes(t)
 	nodes[0].setUser("bob", "off")
-	nodes[1].row = nil
+	nodes[1].wipe()
 	nodes[1].restartWith(file1)
-	wantProblems(nodes, "", "", "")
-	for _, n := range nodes {
-		n.restartWith(file2)
-	}
+	nodes[2].restartWith(file1)
 	nodes[0].wantLogins("ann:1 bob: default:123")
-	wantProblems(nodes, commanded, commanded, commanded)
-	for _, n := range nodes {
-		n.write(file3)
-	}
-	nodes[0].must(nodes[0].loader.Load(t.Context()))
 	wantProblems(nodes, "", "", "")
-	nodes[2].restartWith("user ann on >1 >3")
-	nodes[0].wantLogins("ann:13 default:123")
+	nodes[0].restartWith(file2)
+	nodes[0].wantLogins("ann:2 default:123")
+	nodes[0].setUser("cy", "on", ">3")
+	nodes[1].restartWith(file2)
+	nodes[0].wantLogins("ann:2 cy:3 default:123")
 	wantProblems(nodes, "", "", "")
+}
+
+func TestFirstFileReplacesCommands(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, file2)
+	source := r.source
+	r.source = Source{}
+	r.restartWithPassword("")
+	r.setUser("ann", "on", ">1")
+	r.source = source
+	r.restartWith(file2)
+	r.wantLogins("ann:2 default:123")
+}
+
+func TestEditUndoesSavedFile(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, "")
+	r.restartWith(file1)
+	r.setUser("cy", "on", ">3")
+	r.must(r.loader.Save())
+	r.restartWith(file1)
+	r.wantLogins("ann:1 bob:1 default:123")
 }
 
 func TestRollingRestartAfterLoad(t *testing.T) {
@@ -107,7 +149,7 @@ func TestUpgradeAppliesNothing(t *testing.T) {
 	t.Parallel()
 	nodes := threeNodes(t)
 	for _, n := range nodes { // a directory of format 4 has neither
-		n.row, n.history = nil, nil
+		n.rows, n.history = map[string][]byte{}, nil
 	}
 	for i, file := range []string{file2, file1, file1} {
 		nodes[i].restartWith(file)
@@ -147,11 +189,12 @@ func TestUserLinesBesideCommands(t *testing.T) {
 	r.setUser("ann", "resetpass", ">2")
 	restartWith(file2 + "\nuser bob on >1")
 	r.wantProblem("")
+	r.wantLogins("ann:2 bob:1 cy: default:123")
 	restartWith(file2)
-	r.wantProblem(commanded)
+	r.wantLogins("ann:2 default:123")
 	restartWith("")
 	r.wantProblem("")
-	r.wantLogins("ann:2 bob:1 cy: default:123")
+	r.wantLogins("ann:2 default:123")
 }
 
 // model follows three nodes from the outside. A file, or a table, is the password of its one user.
@@ -162,7 +205,6 @@ type model struct {
 
 	applied map[int]bool // files that the cluster has to remember
 	latest  int          // the last of them; 0 if it may have none
-	left    int          // the table that it has left
 }
 
 type modelNode struct {
@@ -197,24 +239,25 @@ func (m *model) isInForce(file int) bool { return file == m.table() || file == m
 
 // remember notes a file that the cluster has applied, or has found to be in force.
 func (m *model) remember(file int) {
-	m.applied[file], m.latest, m.left = true, file, file
+	m.applied[file], m.latest = true, file
 }
 
 // restart starts a node, which may crash at any write, and then starts again.
 func (m *model) restart(n *modelNode) {
 	before, changed := m.table(), n.file != n.started
 	n.changed[n.file] = n.changed[n.file] || changed && n.started != 0
-	may := n.changed[n.file] && !m.applied[n.file] && m.left == before
-	must := may && changed && n.calm && !n.held[n.file]
-	m.cluster.in, m.cluster.lands = rapid.IntRange(-4, 3).Draw(m.T, "crash at"), rapid.Bool().Draw(m.T, "lands")
+	may := n.changed[n.file] && (!m.applied[n.file] || n.held[m.latest])
+	must := may && !m.applied[n.file] && changed && n.calm && !n.held[n.file]
 	n.open()
-	crashed := n.reconcile() != nil
+	m.cluster.in, m.cluster.lands = rapid.IntRange(-4, 3).Draw(m.T, "crash at"), rapid.Bool().Draw(m.T, "lands")
+	err := n.reconcile()
+	crashed, refused := err != nil, errors.Is(err, ErrRefused)
 	m.cluster.in = 0
 	m.cluster.failed.Store(false)
 	switch after := m.table(); {
 	case after != before && (!may || after != n.file):
 		m.Fatalf("a start with file %d has changed table %d to %d", n.file, before, after)
-	case after != n.file && must && !crashed:
+	case after != n.file && must && (!crashed || refused):
 		m.Fatalf("file %d is not applied: %s", n.file, n.loader.Problem())
 	}
 	if h := decode[history](m.cluster.history); m.table() == n.file && h.latest() == n.loader.situation().file.digest && h.Table == digestOf(m.cluster.users) {
@@ -228,6 +271,10 @@ func (m *model) restart(n *modelNode) {
 	n.held[n.file] = n.held[n.file] || m.isInForce(n.file)
 	if n.calm = !crashed; !crashed {
 		n.started, n.changed = n.file, map[int]bool{}
+	} else if refused { // the operator gives it the users that are in force
+		n.file, n.started = m.table(), -1
+		n.write(modelFile(n.file))
+		m.restart(n)
 	} else if rapid.Bool().Draw(m.T, "other file") { // it is down, and comes back with any file
 		m.edit(n)
 		n.started = -1 // whether it has recorded the start is unknown
@@ -282,7 +329,8 @@ func TestModel(t *testing.T) {
 			},
 			"wipe": func(*rapid.T) {
 				n := m.drawNode()
-				n.row, n.started, n.changed, n.held = nil, 0, map[int]bool{}, map[int]bool{}
+				n.wipe()
+				n.started, n.changed, n.held = 0, map[int]bool{}, map[int]bool{}
 				m.edit(n)
 				m.restart(n)
 			},

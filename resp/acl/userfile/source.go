@@ -25,18 +25,15 @@ type Source struct {
 	Lines []acl.Line // user lines of the configuration
 
 	// RequirePassHash is the rule "#HASH" for the requirepass of a redis.conf. Redis's CONFIG REWRITE
-	// repeats it in the default user's line, where it is ignored: requirepass stays with the node.
+	// repeats it in the default user's line, where it is ignored: it must go when requirepass changes.
 	RequirePassHash string
-	// Optional means that the node starts without these users if they cannot be read. That holds for
-	// a redis.conf beside the flag --requirepass, which releases without users accepted.
-	Optional bool
+	// Contradiction is the place of a generated line for the default user that lacks RequirePassHash,
+	// and is not among Lines. Nothing tells which of the two passwords is the newer.
+	Contradiction string
 }
 
 // Validate reports all errors that show without the table of commands.
 func (s Source) Validate() error {
-	if s.Optional {
-		return nil
-	}
 	_, err := s.read(acl.Parser{})
 	return err
 }
@@ -61,6 +58,8 @@ type content struct {
 	digest digest
 	// empty means that the users are those of a node without a file: anybody may do everything.
 	empty bool
+	// repeatsRequirePass means that the default user's line has RequirePassHash, which users lacks.
+	repeatsRequirePass bool
 }
 
 // read returns the source's present content.
@@ -88,7 +87,25 @@ func (s Source) parse(p acl.Parser, lines []acl.Line) (content, error) {
 	if err != nil {
 		return content{}, err
 	}
-	return content{s, users, digestOf(asWritten), users.Len() == 1 && users.Default().Unrestricted() && isOpen(users.Default())}, nil
+	return content{
+		source: s, users: users, digest: digestOf(asWritten),
+		empty:              users.Len() == 1 && users.Default().Unrestricted() && isOpen(users.Default()),
+		repeatsRequirePass: slices.ContainsFunc(s.Lines, s.repeatsRequirePass),
+	}, nil
+}
+
+func (s Source) repeatsRequirePass(l acl.Line) bool {
+	return s.RequirePassHash != "" && len(l.Words) > 1 && l.Words[1] == acl.DefaultName && slices.Contains(l.Words, s.RequirePassHash)
+}
+
+// ValidateForNewNode reports what only a node with a new data directory refuses. Any other has been
+// accepting its requirepass, and goes on doing so.
+func (s Source) ValidateForNewNode() error {
+	if s.Contradiction == "" {
+		return nil
+	}
+	return fmt.Errorf("%s: the user default has another password than requirepass, which Redis would therefore refuse: "+
+		"delete this line or requirepass, whichever is outdated", s.Contradiction)
 }
 
 func isOpen(u *acl.User) bool { return u.Enabled() && u.NoPassword() }
@@ -96,7 +113,7 @@ func isOpen(u *acl.User) bool { return u.Enabled() && u.NoPassword() }
 func (s Source) withoutRequirePass() []acl.Line {
 	lines := slices.Clone(s.Lines)
 	for i, l := range lines {
-		if s.RequirePassHash != "" && len(l.Words) > 1 && l.Words[1] == acl.DefaultName {
+		if s.repeatsRequirePass(l) {
 			lines[i].Words = slices.DeleteFunc(slices.Clone(l.Words), func(rule string) bool { return rule == s.RequirePassHash })
 		}
 	}

@@ -1,6 +1,6 @@
 // Package users keeps the cluster's table of users (resp/acl) in a replicated register, and gives
 // the RESP server this node's copy of it. Beside the table, the register holds the history of the
-// files that were applied to it, which only package userfile reads.
+// files and passwords that were applied to it, which only package userfile reads.
 //
 // An empty register means that the users have never been changed. Until they are, a node goes by
 // its initial table.

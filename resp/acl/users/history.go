@@ -12,10 +12,11 @@ func (t *Table) History() (*acl.Users, []byte) {
 	return s.users, s.history
 }
 
-// ChangeWithHistory is ChangeUsers for the users and their history, which change at once.
-func (t *Table) ChangeWithHistory(ctx context.Context, change func(*acl.Users, []byte) (*acl.Users, []byte)) error {
-	return t.change(ctx, func(v value) (next value, _ error) {
-		next.users, next.history = change(v.users, v.history)
-		return next, nil
+// ChangeWithHistory replaces the cluster's users and their history by what change makes of the latest.
+// change may be called several times. Its error is returned as it is; others are a [command.Fault].
+func (t *Table) ChangeWithHistory(ctx context.Context, change func(*acl.Users, []byte) (*acl.Users, []byte, error)) error {
+	return t.change(ctx, func(v value) (next value, err error) {
+		next.users, next.history, err = change(v.users, v.history)
+		return next, err
 	})
 }

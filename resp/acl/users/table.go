@@ -171,15 +171,6 @@ func (t *Table) load() (before, after snapshot) {
 	return before, after
 }
 
-// ChangeUsers replaces the cluster's users by what change makes of the latest table. change may be
-// called several times. Its error is returned as it is; others are a [command.Fault].
-func (t *Table) ChangeUsers(ctx context.Context, change func(*acl.Users) (*acl.Users, error)) error {
-	return t.change(ctx, func(v value) (_ value, err error) {
-		v.users, err = change(v.users)
-		return v, err
-	})
-}
-
 func (t *Table) change(ctx context.Context, change func(value) (value, error)) error {
 	err := t.Register.Change(ctx, func(data []byte) (_ []byte, err error) {
 		latest := t.initialValue()

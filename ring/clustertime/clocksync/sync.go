@@ -48,6 +48,17 @@ func (s *Syncer) SampleNewPeer(who peer.Identity, ask mesh.AskFunc) {
 	}
 }
 
+// ConfirmedTime is [clustertime.Clock.Confirmed]. The only member of a site does not wait for Run to find
+// that it is a majority, because no new peer prompts that before its first client comes.
+func (s *Syncer) ConfirmedTime() time.Time {
+	if !s.clock.IsConfirmed() {
+		if r := s.mesh.View().Ring; r != nil && len(r.Members()) == 1 {
+			s.compare()
+		}
+	}
+	return s.clock.Confirmed()
+}
+
 // clockReply is the answer to a KindClock request, as JSON.
 type clockReply struct {
 	Own   time.Time            // the answering node's system clock

@@ -3,7 +3,6 @@ package rdbfile
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"encoding/json"
 	"strconv"
 	"time"
@@ -19,11 +18,11 @@ const (
 
 // auxState is what AUX fields have said, and the Reader has yet to return or verify.
 type auxState struct {
-	isBackup bool      // a Writer has written the file, so it has a checksum and a trailer
-	keys     int64     // the trailer's count
-	users    []byte    // for a record of their own
-	siblings []Sibling // of the next key
-	annex    rdb.Annex // of the next key
+	isBackup bool        // a Writer has written the file, so it has a checksum and a trailer
+	keys     int64       // the trailer's count
+	users    []byte      // for a record of their own
+	siblings keySiblings // of the next key
+	annex    rdb.Annex   // of the next key
 
 	membersDue bool // members of the last key expire, and a record has yet to say so
 	keyRefused bool // a record has said what is wrong with the last key
@@ -38,9 +37,11 @@ func (r *Reader) readAux() {
 	}
 	switch name {
 	case auxSibling:
-		if b := r.binaryAux(name, value, 8); b != nil {
-			r.aux.siblings = append(r.aux.siblings, Sibling{Value: b[8:], Expiry: int64(binary.LittleEndian.Uint64(b))})
-		}
+		r.readSibling(value)
+	case auxKept:
+		r.aux.siblings.kept = r.binaryAux(name, value, 0)
+	case auxFieldSiblings:
+		r.readFieldSiblings(value)
 	case auxFieldExpiries:
 		r.aux.annex.FieldExpiries = append(r.aux.annex.FieldExpiries, r.binaryAux(name, value, 0)...)
 	case auxIdempotence:

@@ -73,8 +73,12 @@ const (
 	auxPromise  = "dynaring-promise"        // JSON; again in the trailer if it was weakened
 
 	// Anywhere:
-	auxUsers   = "dynaring-users"   // binaryMark, and the encoding of package acl
-	auxSibling = "dynaring-sibling" // of the next key: binaryMark, expiry 8, value
+	auxUsers = "dynaring-users" // binaryMark, and the encoding of package acl
+
+	// The siblings of the next key (siblings.go), after a binaryMark:
+	auxSibling       = "dynaring-sibling"        // an older value of a string: expiry 8, value
+	auxKept          = "dynaring-kept"           // for each of these, and for the key's own: 1 if DPUT wrote it, or 0
+	auxFieldSiblings = "dynaring-field-siblings" // a field's name with its length, and a version.Carried
 
 	// The rdb.Annex of the next key: binaryMark, and a part of it.
 	auxFieldExpiries = "dynaring-field-expiries"
@@ -121,14 +125,7 @@ func (p Promise) LackingSlots() string {
 
 // Key is what a file says about a key besides its value.
 type Key struct {
-	DB       int
-	Name     []byte
-	Expiry   int64     // Unix ms; 0: none
-	Siblings []Sibling // oldest first, without the version that GET returns, which is the value
-}
-
-// Sibling is a concurrent version of a string.
-type Sibling struct {
-	Value  []byte
+	DB     int
+	Name   []byte
 	Expiry int64 // Unix ms; 0: none
 }

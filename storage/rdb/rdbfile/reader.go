@@ -45,11 +45,12 @@ const (
 type Record struct {
 	Type RecordType
 	Key
-	Kind rdb.Kind
+	Kind        rdb.Kind
+	HasSiblings bool // the string, or a field, has more than one value
 
 	// Payload is the value as RESTORE takes it, or nil if it exceeds the size of a piece. Unless
-	// it is Unsupported, it has a type that Redis 7.0 knows, if one can express it. It may not
-	// have been decoded yet.
+	// it is Unsupported, it has a type that Redis 7.0 knows, if one can express it and it has no
+	// siblings ([rdb.HoldsSiblings]). It may not have been decoded yet.
 	Payload []byte
 
 	Data        []byte // the library's source, or the encoded users
@@ -63,11 +64,12 @@ type Reader struct {
 	checkRest func() error // deals with what follows the checksum
 	err       error
 
-	record  Record
-	db      int
-	lastKey []byte
-	aux     auxState
-	summary Summary
+	record   Record
+	siblings keySiblings // of the record
+	db       int
+	lastKey  []byte
+	aux      auxState
+	summary  Summary
 }
 
 // NewReader reads the header of a file, which may be gzipped, and must be all that src has.
@@ -212,8 +214,9 @@ func (r *Reader) readKey(typeCode byte) bool {
 		r.summary.AnnexedHashes++
 	}
 	r.aux.annex = rdb.Annex{}
-	rec.DB, rec.Name, rec.Siblings, r.aux.siblings = r.db, r.lastKey, r.aux.siblings, nil
-	rec.Kind, rec.Payload = value.Kind, value.Payload
+	r.siblings, r.aux.siblings = r.aux.siblings, keySiblings{}
+	rec.DB, rec.Name, rec.HasSiblings = r.db, r.lastKey, len(r.siblings.older)+len(r.siblings.fields) > 0
+	rec.Kind, rec.Payload = value.Kind, r.payloadWithSiblings(value.Payload)
 	if rec.Unsupported != nil {
 		rec.Payload = nil // it would lack the key's metadata
 	} else {
@@ -303,7 +306,7 @@ func (r *Reader) Pieces() iter.Seq2[rdb.Value, error] {
 			case err != nil:
 				r.record.Unsupported = skipValue(err)
 				r.summary.Unsupported++
-			case !yield(piece, nil):
+			case !yield(r.withSiblings(piece), nil):
 				return
 			}
 		}

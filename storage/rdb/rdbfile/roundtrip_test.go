@@ -19,6 +19,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/storage/rdb"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // describe prints a key and its value, whatever the order of a set's or hash's elements.
@@ -34,12 +35,18 @@ func describe(k Key, v rdb.Value) string {
 			elements[i] += fmt.Sprint("@", v.FieldExpiry(i))
 		}
 	}
+	for i, siblings := range v.ElementsWithSiblings() {
+		elements = append(elements, fmt.Sprint(v.NameAt(i), siblings))
+	}
 	slices.Sort(elements)
 	if v.Stream != nil && v.Stream.Idempotence != nil { // else its address would be printed
 		s := *v.Stream
 		elements, s.Idempotence, v.Stream = []string{fmt.Sprint(*s.Idempotence)}, nil, &s
 	}
-	return fmt.Sprintf("%d %q %d %v: %d %q %q %v %v", k.DB, k.Name, k.Expiry, k.Siblings, v.Kind, v.String, v.Elements, elements, v.Stream)
+	if v.Siblings != nil { // the newest has the key's expiry
+		v.Siblings = append(slices.Clip(v.Siblings.Older()), version.CarriedValue{Kept: v.Siblings.Newest().Kept})
+	}
+	return fmt.Sprintf("%d %q %d %v: %d %q %q %v %v", k.DB, k.Name, k.Expiry, v.Siblings, v.Kind, v.String, v.Elements, elements, v.Stream)
 }
 
 // join appends a piece to a value.
@@ -167,12 +174,17 @@ func drawFile(t *rapid.T) (file []byte, want []string) {
 	for range rapid.IntRange(0, 5).Draw(t, "keys") {
 		k := Key{DB: rapid.IntRange(0, 99).Draw(t, "db"), Name: word().Draw(t, "key"), Expiry: rapid.Int64Min(0).Draw(t, "expiry")}
 		v := drawValue(t)
+		var older version.Carried
 		for _, value := range rapid.SliceOfN(word(), 0, 2).Draw(t, "siblings") {
-			k.Siblings = append(k.Siblings, Sibling{value, k.Expiry / 2})
+			older = append(older, version.CarriedValue{Value: value, Expiry: k.Expiry % rdb.MaxFieldExpiry / 2, Kept: rapid.Bool().Draw(t, "kept")})
 		}
 		write := (*Writer).WriteKey
 		if v.Kind != rdb.String && rapid.Bool().Draw(t, "paged") {
 			write = writeInPages
+		} else if v.Kind == rdb.Hash {
+			v.SetSiblings(v.Pairs[0], append(older, version.CarriedValue{Value: v.Pairs[1]}))
+		} else if kept := rapid.Bool().Draw(t, "kept"); v.Kind == rdb.String && (kept || older != nil) {
+			v.Siblings = append(older, version.CarriedValue{Value: v.String, Kept: kept})
 		}
 		must(t, write(w, k, v))
 		want = append(want, describe(k, v))
@@ -238,16 +250,17 @@ const library = "#!lua name=lib\nredis.register_function('one', function() retur
 
 func words(s string) [][]byte { return bytes.Fields([]byte(s)) }
 
+var secretSibling = version.CarriedValue{Value: []byte("secret")}
+
 // sampleFile returns a small backup with everything that a Writer can write.
 func sampleFile(t testing.TB) []byte {
 	var out bytes.Buffer
 	w := NewWriter(&out, Header{Cluster: "c1", Time: time.UnixMilli(1700000000123), Keys: 5, Promise: Promise{Moment: true}})
 	w.Weaken(Promise{Missing: []string{"n2"}, Reason: "n2 is down"})
-	siblings := []Sibling{{Value: []byte("secret")}}
 	must(t, errors.Join(
 		w.WriteUsers([]byte("secret users")),
 		w.WriteFunction(library),
-		w.WriteKey(Key{Name: []byte("string"), Expiry: 1 << 42, Siblings: siblings}, rdb.Value{String: []byte("bread")}),
+		w.WriteKey(Key{Name: []byte("string"), Expiry: 1 << 42}, rdb.StringOf(version.Carried{secretSibling, {Value: []byte("bread")}})),
 		w.WriteKey(Key{Name: []byte("list"), DB: 3}, rdb.Value{Kind: rdb.List, Elements: words("a 1 a")}),
 		w.WriteKey(Key{Name: []byte("set")}, rdb.Value{Kind: rdb.Set, Members: words("a 70000")}),
 		w.WriteKey(Key{Name: []byte("hash"), DB: 3}, rdb.Value{Kind: rdb.Hash, Pairs: words("a 1 b 2")}),

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/testenv"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // forEachServer runs a test with each release of Redis and Valkey.
@@ -80,7 +81,7 @@ func TestServersLoadABackup(t *testing.T) {
 		want, err := describeAll(NewReader(bytes.NewReader(file), Options{}))
 		must(t, err)
 		want = want[1:] // the users
-		want[1] = strings.Replace(want[1], fmt.Sprint([]Sibling{{Value: []byte("secret")}}), "[]", 1)
+		want[1] = strings.Replace(want[1], fmt.Sprint(version.Carried{secretSibling, {}}), "[]", 1)
 		got, err := describeAll(NewReader(bytes.NewReader(s.save(t)), Options{}))
 		must(t, err)
 		expectRecords(t, slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want)))

@@ -28,7 +28,9 @@ func (s *Summary) count(rec *Record) {
 		s.Keys++
 		s.Databases[rec.DB]++
 		s.Expiring += min(1, rec.Expiry)
-		s.Siblings += min(1, int64(len(rec.Siblings)))
+		if rec.HasSiblings {
+			s.Siblings++
+		}
 	case FunctionRecord:
 		s.Functions++
 	case UsersRecord:

@@ -93,8 +93,11 @@ func (w *Writer) WriteUsers(encoded []byte) error {
 	return w.flushIfFull()
 }
 
-// WriteKey writes a key with its whole value. Databases may come in any order.
+// WriteKey writes a key with its whole value and its siblings. Databases may come in any order.
 func (w *Writer) WriteKey(k Key, v rdb.Value) error {
+	if err := w.writeSiblings(&v); err != nil {
+		return err
+	}
 	if err := w.BeginKey(k, rdb.PrologueOf(v)); err != nil {
 		return err
 	}
@@ -111,10 +114,6 @@ func (w *Writer) BeginKey(k Key, p rdb.Prologue) error {
 	}
 	if k.DB != w.db {
 		w.buf, w.db = rdb.AppendNumber(append(w.buf, opSelectDB), uint64(k.DB)), k.DB
-	}
-	for _, s := range k.Siblings {
-		value := binary.LittleEndian.AppendUint64([]byte{binaryMark}, uint64(s.Expiry))
-		w.appendAux(auxSibling, append(value, s.Value...))
 	}
 	code, annex := w.value.Prepare(&p, w.version)
 	w.writeAuxInParts(auxFieldExpiries, annex.FieldExpiries)

@@ -14,6 +14,8 @@ func main() {
 		Addrs: []string{"127.0.0.1:10001", "127.0.0.1:10002"},
 		// Reload the slot table often, to notice a dead node.
 		ClusterStateReloadInterval: time.Second, MinRetryBackoff: 500 * time.Millisecond,
+		// Give up soon on a node that is frozen, or drops packets.
+		ReadTimeout: time.Second, DialTimeout: 500 * time.Millisecond, DialerRetries: 1,
 	})
 	r.Do(ctx, "DPUT", "go", "milk")
 	r.Do(ctx, "DPUT", "go", "bread")

@@ -62,6 +62,7 @@ func connectGoRedis(s settings) redis.Cmdable {
 	case "cluster":
 		return redis.NewClusterClient(&redis.ClusterOptions{
 			Addrs: s.addrs(), ClusterStateReloadInterval: time.Second, MinRetryBackoff: 500 * time.Millisecond,
+			ReadTimeout: time.Second, DialTimeout: 500 * time.Millisecond, DialerRetries: 1,
 		})
 	}
 	// DialTimeout also has to cover the questions to Sentinels, so it cannot be this short.

@@ -122,7 +122,7 @@ func (p *pair) start(ctx context.Context) error {
 
 // addWest returns when the second site has loaded all data.
 func (p *pair) addWest(ctx context.Context) error {
-	err := do(ctx, p.east, "DCLUSTER", "SITE", "ADD", p.west.Site)
+	err := do(ctx, p.east, "DCLUSTER", "SITE", "ADD", p.west.Site, "HOME", "none")
 	for i := 0; i < system.Replicas && err == nil; i++ {
 		err = p.west.Start(i)
 	}

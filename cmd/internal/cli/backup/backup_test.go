@@ -197,13 +197,13 @@ func TestVerifyReadsTheNewestBackup(t *testing.T) {
 	wantTexts(t, run(t, nil, "-a", startMembers(t, sendWhole(first)), dir), "error: <nil>")
 	second := makeFile(t, clusterID, rdbfile.Promise{Missing: []string{"n3"}})
 	wantTexts(t, run(t, nil, "-a", startMembers(t, sendWhole(second)), "--gzip", dir), "error: <nil>")
-	wantTexts(t, run(t, nil, "--verify", dir), ".rdb.gz", "2,000 keys", "db0: 1,000; db1: 1,000", "NOT one moment", "n3", "error: <nil>")
+	wantTexts(t, run(t, nil, "--verify-only", dir), ".rdb.gz", "2,000 keys", "db0: 1,000; db1: 1,000", "NOT one moment", "n3", "error: <nil>")
 
 	gzipped, _ := filepath.Glob(filepath.Join(dir, "dynaring-"+clusterID+"-*.rdb.gz"))
 	if len(gzipped) != 1 || os.Truncate(gzipped[0], 1000) != nil {
 		t.Fatalf("the gzipped backups are %v", gzipped)
 	}
-	wantTexts(t, run(t, nil, "--verify", dir), "error: "+gzipped[0]+" is not verified")
+	wantTexts(t, run(t, nil, "--verify-only", dir), "error: "+gzipped[0]+" is not verified")
 	if _, err := os.Stat(gzipped[0]); err != nil {
 		t.Errorf("verifying has removed the file: %v", err)
 	}

@@ -24,8 +24,8 @@ import (
 // standardStream is the target that stands for standard output, or for standard input.
 const standardStream = "-"
 
-const help = `The cluster keeps serving. The backup is an RDB file, which dynaring restore,
-redis-server 7.0 and Valkey load. It gets its name only when it is whole. TARGET is one of:
+const help = `The cluster keeps serving. The backup is an RDB file, which dynaring restore and
+redis-server load. It gets its name only when it is whole. TARGET is one of:
 
   FILE                   replaced if it exists; gzipped if it ends in .gz
   FOLDER/                a new file, named after the cluster and the time
@@ -42,8 +42,8 @@ and 1 otherwise.`
 var (
 	errNoTarget = errors.New("name one file, folder, s3://BUCKET/PREFIX, or - for standard output: " +
 		"dynaring backup backups/ -a HOST:PORT")
-	errNodeInEnvironment = errors.New("--verify makes a new backup only with -a on the command line: " +
-		"add -a, or say --verify-only to verify an existing backup")
+	errAmbiguousVerify = errors.New("--verify without -a on the command line has two meanings, so nothing was done: " +
+		"add -a HOST:PORT to make a new backup and verify it, or say --verify-only to verify an existing one")
 	errInterrupted = errors.New("interrupted by a signal")
 )
 
@@ -63,11 +63,11 @@ func Command(out cli.Output, commandLine []string) *ffcli.Command {
 	fs := flag.NewFlagSet("dynaring backup", flag.ContinueOnError)
 	c.node.Register(fs)
 	c.s3.Register(fs)
-	fs.BoolVar(&c.verify, "verify", false, "read the backup back; without -a, read an existing one and make none")
+	fs.BoolVar(&c.verify, "verify", false, "make a backup, and read it back; it needs -a")
 	fs.BoolVar(&c.verifyOnly, "verify-only", false, "read an existing backup and make none, whatever -a or DYNARING_A say")
 	fs.BoolVar(&c.gzip, "gzip", false, "gzip the new file in a folder or prefix")
 	fs.BoolVar(&c.file.Partial, "partial", false, "if some slots have no read quorum, save what is left, marked as partial")
-	fs.Func("rdb-version", "`NUMBER` 10 (the default), or 12: Redis 7.4 and later load the expiries of hash fields, Valkey nothing", c.setRDBVersion)
+	fs.Func("rdb-version", "`NUMBER` 10, which Valkey and Redis 7.0 load without the expiries of hash fields,\nor 12 (default: 12 if a field expires, and otherwise 10)", c.setRDBVersion)
 	groups := []cli.FlagGroup{{Title: "Backup", Flags: []string{"verify", "verify-only", "gzip", "partial", "rdb-version"}}, connect.Group, {Title: "S3", Flags: destination.S3Flags}}
 	return &ffcli.Command{
 		Name: "backup", ShortUsage: "dynaring backup TARGET [-a HOST:PORT] [--verify | --verify-only]",
@@ -85,13 +85,12 @@ func Command(out cli.Output, commandLine []string) *ffcli.Command {
 			defer stop()
 			switch {
 			case c.verifyOnly:
-			case !c.verify || slices.ContainsFunc(commandLine, nodeFlag.MatchString):
-				return c.makeBackup(ctx, args[0])
-			case isSet(fs, cli.AddrFlag):
+				return c.verifyExisting(ctx, args[0])
+			case c.verify && !slices.ContainsFunc(commandLine, nodeFlag.MatchString):
 				// One guess would replace the file that was to be verified, the other make no backup.
-				return errNodeInEnvironment
+				return errAmbiguousVerify
 			}
-			return c.verifyExisting(ctx, args[0])
+			return c.makeBackup(ctx, args[0])
 		},
 	}
 }
@@ -102,11 +101,6 @@ func (c *command) setRDBVersion(text string) error {
 }
 
 var nodeFlag = regexp.MustCompile(`^--?` + cli.AddrFlag + `($|=)`)
-
-func isSet(fs *flag.FlagSet, name string) (set bool) {
-	fs.Visit(func(f *flag.Flag) { set = set || f.Name == name })
-	return set
-}
 
 // untilSignal is [cli.UntilSignal] that also ends when the terminal is closed, except under nohup.
 func untilSignal(ctx context.Context) (_ context.Context, stop func()) {

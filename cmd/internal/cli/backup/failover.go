@@ -78,6 +78,9 @@ func (e nodeError) explain(node connect.Target) error {
 		return fmt.Errorf("%s runs a release of dynaring that cannot make such a backup: upgrade all members first", node)
 	case redis.HasErrorPrefix(e.error, "NOPERM"):
 		return fmt.Errorf("%s: %w. Back up as a user with %s", node, e.error, permissions)
+	case redis.HasErrorPrefix(e.error, "unknown command 'SYNC'"), redis.HasErrorPrefix(e.error, "unknown command 'REPLCONF'"):
+		return fmt.Errorf("%s: %w. A backup needs SYNC and REPLCONF: remove their rename-command lines, and deny them to other users "+
+			"by ACL (-sync -replconf), or let the nodes write the backups with --backup-to", node, e.error)
 	case e.midway && (network || errors.Is(e.error, io.ErrUnexpectedEOF)):
 		return fmt.Errorf("%s has died, frozen or lost its network during the transfer (%w)", node, e.error)
 	}

@@ -29,7 +29,10 @@ func (c *command) makeBackup(ctx context.Context, target string) error {
 	}
 	s := &saver{output: out, file: c.file, meter: progress.Start(c.Stderr, "backing up", progress.Keys)}
 	defer s.meter.Stop()
-	if err := s.saveWithFailover(ctx, node); err != nil {
+	switch err := s.saveWithFailover(ctx, node); {
+	case errors.Is(err, destination.ErrInDoubt):
+		return failure(ctx, out.path(s.name)+" may be saved or not, which --verify-only tells", err)
+	case err != nil:
 		return failure(ctx, noBackup, err)
 	}
 	done := "Saved"

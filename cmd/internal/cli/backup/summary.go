@@ -50,7 +50,7 @@ func describeContents(s rdbfile.Summary) string {
 		parts = append(parts, "the siblings of "+progress.Count(s.Siblings, "key"))
 	}
 	if s.AnnexedHashes > 0 {
-		parts = append(parts, "the field expiries of "+progress.Count(s.AnnexedHashes, "key")+" (Redis loads them only with --rdb-version 12)")
+		parts = append(parts, "the field expiries of "+progress.Count(s.AnnexedHashes, "key")+" (Redis does not load them, because the file has RDB version 10)")
 	}
 	if s.Functions > 0 {
 		parts = append(parts, progress.Count(s.Functions, "function library"))

@@ -20,9 +20,9 @@ const initTimeout = 20 * time.Second
 func (a commands) initCommand() *ffcli.Command {
 	c, node := nodeCommand("init", "[-a HOST:PORT]", "Found a new cluster, once, when its nodes are started.")
 	c.LongHelp = `Start all nodes with the same --join, which lists them; then say this once, to any one
-of them. More than half of the listed nodes have to run; the others join when they
-are started. Where there is a cluster already, it says so and changes nothing: it does
-no harm to repeat it.
+of them. More than half of the listed nodes have to run. All that answer own their
+slots from the start, and the others join when they are started. Where there is a
+cluster already, it says so and changes nothing: it does no harm to repeat it.
 
 A node that has lost its disk needs no init. It joins its cluster by itself.`
 	c.Exec = withTarget(node, func(ctx context.Context, t connect.Target) error {

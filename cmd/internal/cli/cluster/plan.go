@@ -109,7 +109,7 @@ func planWords(args, weights, zones []string) (words []any, _ error) {
 func optionWords(fs *flag.FlagSet) (words []any) {
 	fs.Visit(func(f *flag.Flag) {
 		switch {
-		case slices.Contains([]string{"weight", "zone", "this", "nodes"}, f.Name):
+		case slices.Contains([]string{"weight", "zone", "this", "nodes", "home"}, f.Name):
 			words = append(words, strings.ToUpper(f.Name), f.Value.String())
 		case f.Name == "force" && f.Value.String() == "true":
 			words = append(words, "FORCE")

@@ -142,9 +142,9 @@ func (p *preflight) run(ctx context.Context, ask func() (report.Status, error)) 
 }
 
 // checkRelease fails if a member could not be restarted with this program. With skipUnreachable, a cluster that cannot be
-// asked passes: a rollback may be its repair.
+// asked passes: a rollback may be its repair. A refused login does not: the rollback would bring a revoked password back.
 func (p *preflight) checkRelease(s report.Status, err error) error {
-	if err != nil && p.skipUnreachable {
+	if err != nil && p.skipUnreachable && !connect.IsDenied(err) {
 		fmt.Fprintf(p.out, "skipped, as the cluster cannot be asked: %v\n", err)
 		return nil
 	} else if err != nil {

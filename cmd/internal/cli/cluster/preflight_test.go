@@ -149,3 +149,14 @@ func TestPreflightOfARelease(t *testing.T) {
 		}
 	}
 }
+
+func TestPreflightOfAReleaseSkipsNoRefusedLogin(t *testing.T) {
+	t.Parallel()
+	p := preflight{out: io.Discard, skipUnreachable: true}
+	if err := p.checkRelease(report.Status{}, io.EOF); err != nil {
+		t.Errorf("an unreachable cluster: %v", err)
+	}
+	if p.checkRelease(report.Status{}, wrongPassword{}) == nil {
+		t.Error("a wrong password passes")
+	}
+}

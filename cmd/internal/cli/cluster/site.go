@@ -23,9 +23,10 @@ import (
 func (a commands) siteCommand() *ffcli.Command {
 	return cli.Group("dynaring cluster site", "Add, remove or suspend a data centre, or give databases a home.",
 		a.siteChangeCommand(siteChange{
-			name: "add", args: "NAME", options: " [--this NAME] [--nodes NUMBER]", outcome: siteAdded,
+			name: "add", args: "NAME", options: " --home SITE|none [--this NAME] [--nodes NUMBER]", outcome: siteAdded,
 			help: "Add a site. Its nodes join with --site NAME, and copy all data.",
 			flags: func(fs *flag.FlagSet) {
+				fs.String("home", "", "`SITE` that alone writes the databases that have no home yet, as locks and\nqueues need; none: every site writes them")
 				fs.String("this", "", "`NAME` for the existing site, if it has none yet")
 				fs.Var(new(countFlag), "nodes", "`NUMBER` of nodes that must join before it copies; by default one for each copy of a key")
 			},

@@ -77,6 +77,9 @@ func (t Target) replyAdvice(err error) string {
 		return t.permissionAdvice(err)
 	case strings.Contains(err.Error(), "OOM command not allowed"): // also within EXECABORT
 		return "OOM: it is full: raise its max-data (in Redis: maxmemory), or set that bound after the move"
+	case strings.Contains(err.Error(), "NOREPLICAS Not enough"): // also within EXECABORT
+		return "NOREPLICAS: it has too few replicas for its min-replicas-to-write: add nodes or bring them back, " +
+			"or start it for the move with --redis-config 'min-replicas-to-write 0' (Redis: --min-replicas-to-write 0)"
 	case strings.Contains(err.Error(), "this is a Sentinel port"):
 		return "this is a node's Sentinel port: name that of its --addr or --tls-addr"
 	case strings.Contains(strings.ToLower(err.Error()), "unknown command 'dcluster"):

@@ -22,6 +22,13 @@ var DialContext = new(net.Dialer).DialContext
 type Target struct {
 	flags Flags       // Node is not a URL
 	tls   *tls.Config // nil: no TLS
+	// dialInProcess, if set, opens all connections, whatever their address.
+	dialInProcess func(context.Context) (net.Conn, error)
+}
+
+// InProcess returns a server in this process, which needs no login.
+func InProcess(dial func(context.Context) (net.Conn, error)) Target {
+	return Target{flags: Flags{Node: "this node"}, dialInProcess: dial}
 }
 
 // Addr returns the node's HOST:PORT, or the path of its Unix socket.
@@ -88,6 +95,9 @@ func (t Target) ClientOptions(timeout time.Duration) *redis.Options {
 func (t Target) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
+	if t.dialInProcess != nil {
+		return t.dialInProcess(ctx)
+	}
 	conn, err := DialContext(ctx, network, addr)
 	if err != nil || t.tls == nil {
 		return conn, err

@@ -16,12 +16,11 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
 )
 
-const (
-	// probeTTL removes the probe of a run that is killed.
-	probeTTL = 10 * time.Second
-	// maxBookkeepingKeys is more than a run keeps: its lease, and a checkpoint for each master.
-	maxBookkeepingKeys = 1024
-)
+// probeTTL removes the probe of a run that is killed.
+const probeTTL = 10 * time.Second
+
+var errTargetInUse = errors.New("an earlier run has ended with both equal, so the target may be in use, and another " +
+	"copy would undo what was written there since: add --replace if nothing in it is needed")
 
 // inspectEnds connects to both ends, and refuses a pair that cannot be copied.
 func inspectEnds(ctx context.Context, o options) (from, to endpoint.Endpoint, err error) {
@@ -155,7 +154,7 @@ func claimTarget(ctx context.Context, j *job.Job) error {
 	if err != nil {
 		return j.To.Explain(err)
 	}
-	used, err := describeKeys(ctx, j.To, j.Databases)
+	used, err := j.DescribeTarget(ctx, j.Databases)
 	if err != nil {
 		return j.To.Explain(err)
 	}
@@ -168,20 +167,40 @@ func claimTarget(ctx context.Context, j *job.Job) error {
 		return fmt.Errorf("%s is not empty (%s), and its last copy was of %s: choose the same with --db, "+
 			"or add --replace to replace all keys in %s", j.To, used, previous.Databases, j.Databases)
 	}
-	if resumed && previous.CaughtUp && !j.Replace {
-		lease.SetCaughtUp()
-		j.Status.Notef("an earlier run has caught up: only --verify notices all writes to the target since then")
-	}
 	if !resumed || j.Replace {
-		lease.ForgetProcesses()
+		lease.ForgetEarlierRuns()
 	}
 	if err := lease.Acquire(ctx); errors.Is(err, job.ErrOtherRun) {
 		return err
 	} else if err != nil {
 		return j.To.Explain(err)
 	}
-	j.Lease, j.Resumed, j.Replace = lease, resumed, true
+	if j.Lease = lease; resumed && previous.CaughtUp && !j.Replace {
+		releaseLease(j, true)
+		return errTargetInUse
+	}
+	j.Resumed, j.Replace = resumed, true
 	return nil
+}
+
+// checkTargetUnused is for a copy that does not follow. It overwrites nothing, but would bring back
+// the keys that the application has deleted since it was switched to the target.
+func checkTargetUnused(ctx context.Context, j *job.Job) error {
+	lease, err := job.OpenLease(ctx, j)
+	if endpoint.IsReply(err) {
+		return nil // no copy can have followed into this target as this user
+	} else if err != nil {
+		return j.To.Explain(err)
+	}
+	previous, _ := lease.Previous()
+	if !previous.CaughtUp || previous.Source != j.From.Addr() && !j.From.Continues(previous.SourceIDs) {
+		return nil
+	}
+	used, err := j.DescribeTarget(ctx, j.Databases)
+	if used != "" {
+		return errTargetInUse
+	}
+	return j.To.Explain(err)
 }
 
 func usedTargetError(j *job.Job, previous job.Holder, used string) error {
@@ -199,42 +218,4 @@ func usedTargetError(j *job.Job, previous job.Holder, used string) error {
 	}
 	return fmt.Errorf("%s is not empty (%s), and holds a copy of another source, %s: empty it with %s",
 		j.To, used, progress.Escape(previous.Source), flush)
-}
-
-// describeKeys says where an endpoint has keys besides the bookkeeping; "" if in no chosen database.
-func describeKeys(ctx context.Context, e endpoint.Endpoint, chosen loader.Databases) (string, error) {
-	counts, err := e.KeyCounts(ctx, chosen)
-	if err != nil {
-		return "", err
-	}
-	for _, db := range slices.Sorted(maps.Keys(counts)) {
-		own, err := countBookkeeping(ctx, e, db, counts[db])
-		if err != nil {
-			return "", err
-		}
-		if n := counts[db] - own; n > 0 {
-			return fmt.Sprintf("%s in database %d", progress.Count(n, "key"), db), nil
-		}
-	}
-	return "", nil
-}
-
-// countBookkeeping looks only into a database that is small enough to have nothing else.
-func countBookkeeping(ctx context.Context, e endpoint.Endpoint, db int, size int64) (int64, error) {
-	if size > maxBookkeepingKeys {
-		return 0, nil
-	}
-	client := e.Open(db)
-	defer client.Close()
-	if e.Cluster {
-		return client.Exists(ctx, job.LeaseKey).Result()
-	}
-	names := make(map[string]bool) // SCAN may repeat one, but KEYS is often disabled
-	found := client.Scan(ctx, 0, job.BookkeepingPrefix+"*", maxBookkeepingKeys).Iterator()
-	for found.Next(ctx) {
-		if job.IsBookkeeping(found.Val()) {
-			names[found.Val()] = true
-		}
-	}
-	return int64(len(names)), found.Err()
 }

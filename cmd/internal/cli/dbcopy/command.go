@@ -52,7 +52,7 @@ func Command(out cli.Output) *ffcli.Command {
 	fs.BoolVar(&o.follow, "follow", false, "go on copying changes until Ctrl-C; TO must be empty, or hold an\nearlier run from the same source")
 	fs.BoolVar(&o.verify, "verify", false, "compare the types, values and expiries of all keys: after the copy,\nor while following")
 	fs.BoolVar(&o.verifyOnly, "verify-only", false, "compare, and copy nothing")
-	fs.BoolVar(&o.replace, "replace", false, "overwrite keys that TO has already; with --follow, let a later run\nerase what TO has got since")
+	fs.BoolVar(&o.replace, "replace", false, "overwrite keys that TO has already; with --follow, go on although TO\nmay be in use, or FROM has lost its keys")
 	fs.Func("db", "`NUMBERS` only these databases, as in 0,2, and no function libraries", o.databases.Add)
 	fs.StringVar(&o.method, "method", methodAuto, "`NAME` psync (as a replica), scan, or auto: psync where it works")
 	fs.StringVar(&o.spoolDir, "spool-dir", os.TempDir(), "`DIR` where psync keeps the snapshot and the writes that wait")

@@ -21,7 +21,7 @@ const (
 // copyByMethod returns when all keys are copied or, if the job follows, when ctx ends.
 func copyByMethod(ctx context.Context, j *job.Job, method string) error {
 	if method == methodScan || method == methodAuto && !hasPSYNC(j.From) {
-		return copyByScan(ctx, j)
+		return scan.Copy(ctx, j)
 	}
 	err := copyByPSYNC(ctx, j)
 	unavailable, ok := errors.AsType[psync.UnavailableError](err)
@@ -32,7 +32,7 @@ func copyByMethod(ctx context.Context, j *job.Job, method string) error {
 		return fmt.Errorf("%w: leave out --method psync to copy by SCAN", unavailable)
 	}
 	j.Status.Notef("using SCAN instead of PSYNC: %s", unavailable)
-	return copyByScan(ctx, j)
+	return scan.Copy(ctx, j)
 }
 
 // hasPSYNC reports whether a server's replication stream has all its changes. That of an active
@@ -51,13 +51,4 @@ func copyByPSYNC(ctx context.Context, j *job.Job) error {
 		return psync.UnavailableError{Reason: "the target, as a Redis Cluster or a --cluster-addr, has no transactions across hash slots"}
 	}
 	return psync.Copy(ctx, j)
-}
-
-func copyByScan(ctx context.Context, j *job.Job) error {
-	if j.Resumed {
-		if err := j.Lease.CheckErasable(); err != nil {
-			return err
-		}
-	}
-	return scan.Copy(ctx, j)
 }

@@ -99,8 +99,11 @@ func prepareJob(ctx context.Context, o options, status *job.Status) (*job.Job, e
 			"set the bound after the move, or maxmemory-policy to noeviction, or add --verify", to)
 	}
 	j.Evictions = to.WatchEvictions(ctx)
-	if j.Follow {
+	switch {
+	case j.Follow:
 		return j, claimTarget(ctx, j)
+	case !j.Replace:
+		return j, checkTargetUnused(ctx, j)
 	}
 	return j, nil
 }
@@ -153,10 +156,7 @@ func follow(interrupted context.Context, j *job.Job, o options) outcome {
 	if err := group.Wait(); failed {
 		result.err = err
 	}
-	if result.complete {
-		j.Lease.SetCaughtUp()
-	}
-	releaseLease(j)
+	releaseLease(j, result.complete)
 	return result
 }
 
@@ -182,10 +182,10 @@ func findEvictions(j *job.Job) string {
 	return j.Evictions.Problem(ctx)
 }
 
-func releaseLease(j *job.Job) {
+func releaseLease(j *job.Job, caughtUp bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
-	if err := j.Lease.Release(ctx); err != nil && !errors.Is(err, job.ErrOtherRun) {
+	if err := j.Lease.Release(ctx, caughtUp); err != nil && !errors.Is(err, job.ErrOtherRun) {
 		j.Status.Notef("the lease is not released, so the next run waits a moment: %v", j.To.Explain(err))
 	}
 }
@@ -208,7 +208,7 @@ func printSummary(w io.Writer, j *job.Job, result outcome, took time.Duration) {
 	rows = append(rows, "time", progress.Duration(took))
 	if j.Follow {
 		rows = append(rows, "bookkeeping", fmt.Sprintf(
-			"%s* in database %d of the target lets the same command resume; it expires in %d days, or delete it",
+			"%s* in database %d of the target tells a later run of this one; it expires in %d days, or delete it",
 			job.BookkeepingPrefix, j.Lease.DB, job.BookkeepingTTL/(24*time.Hour)))
 	}
 	progress.Summary(w, headline(j.Follow, result), rows...)

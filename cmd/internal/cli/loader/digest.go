@@ -16,6 +16,7 @@ import (
 // Digest is a hash of a value that does not depend on its encoding, on the order of the members
 // of a hash or set, or on how it is divided into pieces. The zero value is ready for use.
 //
+// It covers the values of siblings, and which of them is the newest.
 // Of a hash it covers the expiries of the fields, also of those that have expired.
 // Of a stream it covers the entries, the last ID, each group's position, and who holds which
 // pending entry. It leaves out times, delivery counts, statistics and idle consumers: in these,
@@ -31,6 +32,14 @@ func (d *Digest) Sum() uint64 { return d.sum }
 
 // Add adds a value, or its next piece.
 func (d *Digest) Add(v rdb.Value) {
+	for _, s := range v.Siblings.Older() {
+		d.addElement('o', uint64(s.Expiry), 0, s.Value)
+	}
+	for i, siblings := range v.ElementsWithSiblings() {
+		for _, s := range siblings.Older() {
+			d.addElement('f', 0, 0, v.NameAt(i), s.Value) // datatype.PutSiblings may extend its expiry
+		}
+	}
 	switch v.Kind {
 	case rdb.String:
 		d.sum += hashString(v.String)
@@ -112,12 +121,16 @@ func Equal(a, b rdb.Value) bool {
 	return a.Kind == b.Kind && x.Sum() == y.Sum()
 }
 
-// equalPayloads leaves out the fields that expire up to the horizon.
+// equalPayloads reports whether the payload a, which was found, equals the payload b. It leaves out the fields that
+// expire up to the horizon. If b has no siblings, it also leaves out those of a that need no merge.
 func equalPayloads(a, b []byte, horizon int64) bool {
 	if bytes.Equal(a, b) {
 		return true
 	}
 	x, errX := rdb.Parse(a, proto.MaxBulk)
 	y, errY := rdb.Parse(b, proto.MaxBulk)
+	if !y.HasSiblings() && !x.NeedsMerge() {
+		x = x.WithoutSiblings()
+	}
 	return errX == nil && errY == nil && Equal(x.WithoutExpired(horizon), y.WithoutExpired(horizon))
 }

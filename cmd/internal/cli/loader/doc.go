@@ -11,8 +11,8 @@
 // A large collection is first spooled, then built piece by piece under a temporary name in the
 // same hash slot, and renamed. A push is not idempotent, so if the outcome of one stays unknown,
 // the key starts over under a new name. The temporary key expires if the process dies. The
-// fields of a hash get their expiries last, so that its length can be checked.
+// fields of a hash get their expiries and siblings last, so that its length can be checked.
 //
-// The package must never overwrite a key unless told to, or drop a key without counting it. It shows a
-// part of a key under its name only if the disks have no room to rename it (in_place.go).
+// The package must never overwrite a key unless told to, drop a key without counting it, or drop a value of DPUT.
+// It shows a part of a key under its name only if the disks have no room to rename it (in_place.go).
 package loader

@@ -6,9 +6,11 @@ import (
 	"context"
 	"io"
 	"iter"
+	"slices"
 
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // Load writes the keys and libraries of an RDB file, and flushes. If the file is damaged, the keys
@@ -55,20 +57,15 @@ func (l *Loader) loadKey(ctx context.Context, r *rdbfile.Record, pieces iter.Seq
 		return nil
 	}
 	key := Key{DB: r.DB, Name: bytes.Clone(r.Name), Expiry: r.Expiry, Payload: bytes.Clone(r.Payload)}
-	for _, s := range r.Siblings {
-		if !l.hasPassed(s.Expiry) {
-			key.Siblings = append(key.Siblings, rdbfile.Sibling{Value: bytes.Clone(s.Value), Expiry: s.Expiry})
-		}
-	}
 	err := r.Unsupported
-	switch last := len(key.Siblings) - 1; {
-	case l.hasPassed(key.Expiry) && last < 0, l.allFieldsExpired(key.Payload):
+	switch {
+	case err == nil && r.Kind == rdb.String && r.HasSiblings:
+		if err = l.loadSiblings(ctx, key, pieces); err == nil || !rdbfile.Skipped(err) {
+			return err
+		}
+	case l.hasPassed(key.Expiry), l.allFieldsExpired(key.Payload):
 		l.tally.countKey(expired)
 		return nil
-	case l.hasPassed(key.Expiry): // the next older sibling is what GET returns now
-		key.Payload = rdb.Append(nil, rdb.Value{String: key.Siblings[last].Value})
-		key.Expiry, key.Siblings = key.Siblings[last].Expiry, key.Siblings[:last]
-		return l.Put(ctx, key)
 	case key.Payload != nil && (err == nil || !l.servers.dynaring): // Redis may know the type
 		return l.Put(ctx, key)
 	case err == nil:
@@ -78,6 +75,28 @@ func (l *Loader) loadKey(ctx context.Context, r *rdbfile.Record, pieces iter.Seq
 	}
 	l.tally.countFailure(Failure{DB: key.DB, Key: key.Name, Err: err})
 	return nil
+}
+
+// loadSiblings queues a string with those of its siblings that have not expired since the file was written.
+func (l *Loader) loadSiblings(ctx context.Context, key Key, pieces iter.Seq2[rdb.Value, error]) error {
+	var all version.Carried
+	for v, err := range pieces { // there is one
+		if err != nil {
+			return err
+		}
+		all = v.WithoutExpired(l.Now().UnixMilli()).Siblings
+	}
+	for i := len(all) - 2; i >= 0 && l.hasPassed(all.Newest().Expiry); i-- {
+		if kept := all[i]; kept.Kept { // it is what GET returns now
+			all = append(slices.Delete(all.Older(), i, i+1), kept)
+		}
+	}
+	if l.hasPassed(all.Newest().Expiry) && (len(all) == 1 || !l.servers.dynaring) { // else DGET still shows the others
+		l.tally.countKey(expired)
+		return nil
+	}
+	key.Expiry, key.Payload = all.Newest().Expiry, rdb.Append(nil, rdb.StringOf(all))
+	return l.Put(ctx, key)
 }
 
 func (l *Loader) hasPassed(expiry int64) bool { return expiry != 0 && expiry <= l.Now().UnixMilli() }

@@ -56,9 +56,12 @@ func (wr *writer) equalsLarge(ctx context.Context, w *write) (bool, error) {
 	var found Digest
 	compared := 0
 	horizon := wr.comparisonHorizon(w.spool.elements)
-	for piece, err := range ReadPieces(ctx, wr.link.conn, w.Name) {
+	for piece, err := range ReadPieces(ctx, wr.link.conn, w.Name, wr.servers.siblings) {
 		if err != nil || piece.Kind != w.spool.kind {
 			return false, err
+		}
+		if !w.spool.hasSiblings && !piece.NeedsMerge() {
+			piece = piece.WithoutSiblings()
 		}
 		found.Add(piece.WithoutExpired(horizon))
 		compared += piece.Len()
@@ -163,7 +166,7 @@ type builder struct {
 	inPlace *inPlace // nil unless name is the key's own
 
 	begun                    bool  // a RESTORE has succeeded
-	exists, filled, complete bool  // filled: only the expiries of fields may be missing
+	exists, filled, complete bool  // filled: only the expiries and siblings of fields may be missing
 	length                   int64 // that the key must have by now
 	stored                   int   // pieces
 	inDoubt                  int64 // elements of the next piece, if a failed command may have added them
@@ -219,6 +222,9 @@ func (b *builder) build(ctx context.Context) (err error) {
 	if err == nil && !b.complete && b.spool.expiring > 0 {
 		err = b.expireFields(ctx)
 	}
+	if err == nil && !b.complete && b.spool.hasSiblings && !b.spool.dropsSiblings {
+		err = b.putFieldSiblings(ctx)
+	}
 	b.complete = err == nil
 	return err
 }
@@ -272,7 +278,7 @@ func (b *builder) sendPieces(ctx context.Context) error {
 
 // create uses RESTORE, so that the key never exists without an expiry.
 func (b *builder) create(ctx context.Context, v rdb.Value) (err error) {
-	v.Expiries = nil // see expireFields
+	v.Expiries, v.FieldSiblings = nil, nil // see expireFields and putFieldSiblings
 	payload := rdb.Append(nil, v)
 	b.link.allowBytes(int64(len(payload)))
 	if b.inPlace != nil {

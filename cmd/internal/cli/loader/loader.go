@@ -13,7 +13,6 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/rdb"
-	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
 // maxQueuedBytes is the memory budget of the writes that are not acknowledged yet. A larger
@@ -48,11 +47,10 @@ type Options struct {
 
 // Key is a key with its value.
 type Key struct {
-	DB       int
-	Name     []byte
-	Expiry   int64             // Unix ms; 0: none
-	Payload  []byte            // as DUMP answers it
-	Siblings []rdbfile.Sibling // the older versions of a string, oldest first
+	DB      int
+	Name    []byte
+	Expiry  int64  // Unix ms; 0: none
+	Payload []byte // as DUMP or DDUMP answers it
 }
 
 // Failure is a key or a function library that was not written.
@@ -75,7 +73,7 @@ type Counts struct {
 	Failed   int64 // for any other reason
 	Unsure   int64 // sent, and without an outcome when the loader stopped
 
-	SiblingsDropped int64 // keys written without their siblings, which the target cannot hold
+	SiblingsDropped int64 // keys of which a target without siblings has got the last of several concurrent writes, none by DPUT
 	Libraries       int64 // loaded, or found equal
 	LibrariesFailed int64
 }
@@ -139,12 +137,13 @@ func (l *Loader) Put(ctx context.Context, key Key) error {
 // not final. Without any piece it does nothing.
 func (l *Loader) PutPieces(ctx context.Context, key Key, pieces iter.Seq2[rdb.Value, error]) error {
 	s := newSpool(l.servers.pieceBytes())
+	s.dropsSiblings = !l.servers.siblings
 	if err := s.addAll(pieces); err != nil || s.isEmpty() {
 		s.close()
 		return err
 	}
 	if s.kind == rdb.String {
-		key.Payload = rdb.Append(nil, rdb.Value{String: s.text})
+		key.Payload = rdb.Append(nil, s.text)
 		return l.Put(ctx, key)
 	}
 	return l.enqueue(ctx, &write{Key: key, step: stepLarge, spool: s})

@@ -29,9 +29,10 @@ type Client interface {
 // ReadPieces reads a key of any size, page by page. A key that does not exist has no pieces. The
 // last piece of a stream has its counters and groups, but no idempotent IDs: only DUMP tells them.
 // The pieces are no snapshot: if the key changes meanwhile, elements may be missing or come twice.
-func ReadPieces(ctx context.Context, c Client, key []byte) iter.Seq2[rdb.Value, error] {
+// With hasDDump ([HasDDump]), they have all siblings.
+func ReadPieces(ctx context.Context, c Client, key []byte, hasDDump bool) iter.Seq2[rdb.Value, error] {
 	return func(yield func(rdb.Value, error) bool) {
-		r := pieceReader{client: c, key: key, yield: func(v rdb.Value) bool { return yield(v, nil) }}
+		r := pieceReader{client: c, key: key, hasDDump: hasDDump, yield: func(v rdb.Value) bool { return yield(v, nil) }}
 		if err := r.readKey(ctx); err != nil {
 			yield(rdb.Value{}, err)
 		}
@@ -83,15 +84,22 @@ func ReadStreamState(ctx context.Context, c Client, key []byte) (*rdb.StreamData
 
 // pieceReader reads one key. Its methods return nil as soon as yield returns false.
 type pieceReader struct {
-	client Client
-	key    []byte
-	yield  func(rdb.Value) bool
+	client   Client
+	key      []byte
+	hasDDump bool
+	yield    func(rdb.Value) bool
 }
 
 func (r *pieceReader) readKey(ctx context.Context) error {
 	kind, err := r.client.Do(ctx, "type", r.key).Text()
 	if err != nil {
 		return err
+	}
+	switch {
+	case r.hasDDump && kind == "string":
+		return r.dumpString(ctx)
+	case r.hasDDump && (kind == "hash" || kind == "zset"):
+		return r.dumpPages(ctx)
 	}
 	if t, ok := scannedType(kind); ok {
 		return r.scanMembers(ctx, t)
@@ -114,6 +122,44 @@ func (r *pieceReader) readString(ctx context.Context) error {
 	if err == nil {
 		r.yield(rdb.Value{String: []byte(text)})
 	}
+	return ignoreNil(err)
+}
+
+func (r *pieceReader) dumpString(ctx context.Context) error {
+	payload, err := r.client.Do(ctx, "ddump", r.key).Text()
+	if err != nil {
+		return ignoreNil(err)
+	}
+	v, err := rdb.Parse([]byte(payload), math.MaxInt)
+	if err == nil {
+		r.yield(v)
+	}
+	return err
+}
+
+func (r *pieceReader) dumpPages(ctx context.Context) error {
+	for cursor := any(""); ; {
+		reply, err := r.client.Do(ctx, "ddump", r.key, "cursor", cursor).Slice()
+		if err != nil {
+			return ignoreNil(err)
+		}
+		if len(reply) != 2 {
+			return errors.New("unexpected reply to DDUMP")
+		}
+		if reply[1] != nil {
+			page, err := rdb.Parse(bytesOf(reply[1]), math.MaxInt)
+			if err != nil || !r.yield(page) {
+				return err
+			}
+		}
+		if cursor = reply[0]; cursor == "" {
+			return nil
+		}
+	}
+}
+
+// ignoreNil returns nil for the reply that says that a key has gone.
+func ignoreNil(err error) error {
 	if errors.Is(err, redis.Nil) {
 		return nil
 	}

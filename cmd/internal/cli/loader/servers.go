@@ -29,6 +29,7 @@ const (
 type servers struct {
 	target      connect.Target
 	dynaring    bool
+	siblings    bool     // it has DDUMP, and restores its payloads
 	sharded     bool     // a Redis Cluster
 	addrs       []string // the reachable members; at least one
 	leaders     [ring.Slots]uint16
@@ -53,9 +54,11 @@ func discoverServers(ctx context.Context, target connect.Target) (*servers, erro
 	if n, err := strconv.Atoi(client.ConfigGet(ctx, maxValue).Val()[maxValue]); err == nil {
 		s.maxValue = n
 	}
-	// DGET without a key fails either way, but unlike INFO it needs no permission to tell.
-	err := client.Do(ctx, "DGET").Err()
+	// DCLUSTER alone fails either way, but unlike INFO it needs no permission to tell, and unlike DGET
+	// it is not disabled with a command of Redis.
+	err := client.Do(ctx, "DCLUSTER").Err()
 	s.dynaring = err != nil && !strings.Contains(err.Error(), "unknown command")
+	s.siblings = s.dynaring && HasDDump(ctx, client)
 	nodes := parseClusterNodes(client.ClusterNodes(ctx).Val())
 	if s.dynaring {
 		identify := clusterNodeID

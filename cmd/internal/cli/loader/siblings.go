@@ -1,28 +1,98 @@
 package loader
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/storage/rdb"
-	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
+// A key arrives with all its siblings, or is refused (invariant: no dropped sibling). As a rule they are in its
+// payload. This file has the other ways.
+
+var errNoSiblings = refusal{errors.New("it has siblings, which the target cannot hold: merge them with DGET and DPUT first")}
+
+// HasDDump reports whether a dynaring server has DDUMP, which it refuses until all members are upgraded.
+func HasDDump(ctx context.Context, c Client) bool {
+	return !lacksFieldExpiry(c.Do(ctx, "ddump", temporaryPrefix).Err())
+}
+
+// DumpCommand returns the command that reads all of a key.
+func DumpCommand(hasDDump bool) string {
+	if hasDDump {
+		return "ddump"
+	}
+	return "dump"
+}
+
+func isTooManySiblings(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "too many siblings")
+}
+
+// doWithoutSiblings adapts a write to a target that has no DDUMP, or returns why it cannot be written there.
+func (wr *writer) doWithoutSiblings(w *write) error {
+	hasSiblings, needsMerge := w.spool != nil && w.spool.hasSiblings, w.spool != nil && w.spool.needsMerge
+	if rdb.HoldsSiblings(w.Payload) {
+		v, err := rdb.Parse(w.Payload, proto.MaxBulk)
+		if err != nil {
+			return refusal{err}
+		}
+		if hasSiblings, needsMerge = v.HasSiblings(), v.NeedsMerge(); hasSiblings && v.Kind == rdb.String && wr.servers.dynaring {
+			w.step = stepSiblings
+			return nil
+		}
+		w.Payload = rdb.Append(nil, v.WithoutSiblings())
+	}
+	if needsMerge {
+		return errNoSiblings
+	}
+	if hasSiblings {
+		wr.tally.countDroppedSiblings()
+	}
+	return nil
+}
+
+// putFieldSiblings gives the fields of the temporary key their siblings. It may run again.
+func (b *builder) putFieldSiblings(ctx context.Context) error {
+	for piece, err := range b.spool.pieces() {
+		if err != nil {
+			return err
+		}
+		piece = piece.WithoutExpired(b.now().UnixMilli())
+		size, _ := piece.Size()
+		b.link.allowBytes(int64(size))
+		err := b.send(ctx, func(pipe redis.Pipeliner) {
+			for _, c := range datatype.PutSiblings(b.name, &piece) {
+				pipe.Do(ctx, c...)
+			}
+		})
+		if err != nil {
+			return err
+		}
+		b.link.noteProgress()
+	}
+	return nil
+}
+
 // versions returns all siblings of a string, oldest first. The last is the one that GET returns.
-func (w *write) versions() ([]rdbfile.Sibling, error) {
+func (w *write) versions() (version.Carried, error) {
 	v, err := rdb.Parse(w.Payload, proto.MaxBulk)
 	if err != nil {
 		return nil, refusal{err}
 	}
-	return append(slices.Clip(w.Siblings), rdbfile.Sibling{Value: v.String, Expiry: w.Expiry}), nil
+	v.Siblings[len(v.Siblings)-1].Expiry = w.Expiry
+	return v.Siblings, nil
 }
 
-// storeSiblings replaces a key by concurrent versions, or by the newest alone if they are more than
-// the target's --max-siblings.
+// storeSiblings replaces a string by one command for each sibling, for a dynaring that does not take them in one payload.
 func (wr *writer) storeSiblings(ctx context.Context, w *write) error {
 	versions, err := w.versions()
 	if err != nil {
@@ -34,25 +104,20 @@ func (wr *writer) storeSiblings(ctx context.Context, w *write) error {
 			return err
 		}
 	}
-	err = wr.putVersions(ctx, w.Name, versions)
-	if err == nil || !strings.Contains(err.Error(), "too many siblings") {
-		return err
-	}
-	// The DPUTs that have failed are the last ones, so the key has a stale value now.
-	if err = wr.putVersions(ctx, w.Name, versions[len(versions)-1:]); err == nil {
-		wr.tally.countDroppedSiblings()
+	if err = wr.putVersions(ctx, w.Name, versions); isTooManySiblings(err) { // the key must not stay with only the oldest
+		return cmp.Or(wr.link.conn.Del(ctx, string(w.Name)).Err(), err)
 	}
 	return err
 }
 
 // putVersions replaces a key in one transaction. A DPUT without a context replaces nothing, and
 // each gets a later timestamp than the one before.
-func (wr *writer) putVersions(ctx context.Context, name []byte, versions []rdbfile.Sibling) error {
+func (wr *writer) putVersions(ctx context.Context, name []byte, versions version.Carried) error {
 	return firstError(wr.link.conn.TxPipelined(ctx, func(tx redis.Pipeliner) error {
 		tx.Do(ctx, "del", name)
 		for i, v := range versions {
 			args := []any{"dput", name, v.Value}
-			if i == 0 {
+			if i == 0 && !(v.Kept && wr.servers.siblings) {
 				args[0] = "set" // it replaces the tombstone, which would count against --max-siblings
 			}
 			if v.Expiry != 0 {

@@ -19,7 +19,8 @@ const maxSpoolMemory = 4 << 20
 // spool holds a large value as pieces that each fit in one command, so that it can be compared
 // first, and sent more than once. A piece is stored as a varint length and a DUMP payload.
 type spool struct {
-	pieceBytes int
+	pieceBytes    int
+	dropsSiblings bool // of fields
 
 	kind     rdb.Kind
 	added    bool
@@ -28,8 +29,10 @@ type spool struct {
 	longest  int            // of its strings
 	expiring int            // fields of a hash that have an expiry
 	latest   int64          // of these expiries
-	text     []byte         // of a string, which is not divided
+	text     rdb.Value      // of a string, which is not divided
 	stream   rdb.StreamData // of a stream, without its entries
+
+	hasSiblings, needsMerge bool // of the pieces as they were added
 
 	memory bytes.Buffer
 	file   *os.File // nil until memory is full
@@ -81,11 +84,15 @@ func (s *spool) add(v rdb.Value) error {
 	s.kind, s.added = v.Kind, true
 	switch v.Kind {
 	case rdb.String:
-		s.text = v.String
+		s.text = v
 		return nil
 	case rdb.Stream:
 		s.stream = *v.Stream
 		s.stream.Entries = nil
+	}
+	s.hasSiblings, s.needsMerge = s.hasSiblings || v.HasSiblings(), s.needsMerge || v.NeedsMerge()
+	if s.dropsSiblings {
+		v = v.WithoutSiblings()
 	}
 	for _, expiry := range v.Expiries {
 		s.expiring, s.latest = s.expiring+int(min(expiry, 1)), max(s.latest, expiry)

@@ -27,7 +27,7 @@ type step int
 
 const (
 	stepCreate    step = iota // RESTORE, which fails if the key exists
-	stepCompare               // DUMP and PEXPIRETIME
+	stepCompare               // DUMP or DDUMP, and PEXPIRETIME
 	stepOverwrite             // RESTORE REPLACE
 	stepDelete
 	stepSiblings // not pipelined: see siblings.go
@@ -67,9 +67,6 @@ func (w *write) stores() bool { return w.step == stepCreate || w.step == stepOve
 func (w *write) size() int64 {
 	const overhead = 512 // of this entry and its commands in the client library
 	n := overhead + len(w.Name) + len(w.Payload)
-	for _, s := range w.Siblings {
-		n += len(s.Value)
-	}
 	if w.spool != nil {
 		n += w.spool.memory.Cap()
 	}
@@ -179,10 +176,10 @@ func (wr *writer) prepare(w *write) {
 		wr.fail(w, fmt.Errorf("it has a string of %d bytes, and the limit is %d (--max-value)", longest, wr.servers.maxValue))
 	case w.step == stepDelete && wr.opts.DryRun:
 		wr.finish(w, deleted)
-	case len(w.Siblings) > 0 && wr.servers.dynaring && rdb.HoldsString(w.Payload):
-		w.step = stepSiblings
-	case len(w.Siblings) > 0:
-		wr.tally.countDroppedSiblings()
+	case !wr.servers.siblings:
+		if err := wr.doWithoutSiblings(w); err != nil {
+			wr.fail(w, err)
+		}
 	}
 }
 
@@ -228,7 +225,7 @@ func (wr *writer) sendSteps(ctx context.Context, writes []*write) (worst error) 
 	pipe := wr.link.conn.Pipeline()
 	var size int64
 	for _, w := range writes {
-		queueStep(ctx, pipe, w)
+		wr.queueStep(ctx, pipe, w)
 		size += w.size()
 	}
 	wr.link.allowBytes(size)
@@ -262,14 +259,14 @@ func (wr *writer) sendSteps(ctx context.Context, writes []*write) (worst error) 
 func hasFailed(cmd redis.Cmder) bool { return cmd.Err() != nil }
 
 // queueStep adds commands to a pipeline. Each keeps its own error, so Process returns none.
-func queueStep(ctx context.Context, pipe redis.Pipeliner, w *write) {
+func (wr *writer) queueStep(ctx context.Context, pipe redis.Pipeliner, w *write) {
 	switch w.step {
 	case stepCreate:
 		_ = pipe.Process(ctx, redis.NewStatusCmd(ctx, "restore", w.Name, w.Expiry, w.Payload, "absttl"))
 	case stepOverwrite:
 		_ = pipe.Process(ctx, redis.NewStatusCmd(ctx, "restore", w.Name, w.Expiry, w.Payload, "absttl", "replace"))
 	case stepCompare:
-		_ = pipe.Process(ctx, redis.NewStringCmd(ctx, "dump", w.Name))
+		_ = pipe.Process(ctx, redis.NewStringCmd(ctx, DumpCommand(wr.servers.siblings), w.Name))
 		_ = pipe.Process(ctx, redis.NewIntCmd(ctx, "pexpiretime", w.Name))
 	case stepDelete:
 		_ = pipe.Process(ctx, redis.NewIntCmd(ctx, "del", w.Name))
@@ -313,7 +310,11 @@ func (wr *writer) recode(w *write, refused error) error {
 			return nil
 		}
 	}
-	if v.Kind == rdb.String || lacksFieldExpiry(refused) {
+	if v.Kind == rdb.String && v.HasSiblings() && !isTooManySiblings(refused) { // each alone may be small enough
+		w.step = stepSiblings
+		return nil
+	}
+	if v.Kind == rdb.String || lacksFieldExpiry(refused) || isTooManySiblings(refused) {
 		return refused
 	}
 	w.spool = newSpool(wr.servers.pieceBytes())

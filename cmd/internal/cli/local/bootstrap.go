@@ -64,11 +64,20 @@ func waitsForCluster(err error) bool {
 		!redis.HasErrorPrefix(err, "LOADING "+node.WaitingText) && !redis.HasErrorPrefix(err, string(login.ErrLoading))
 }
 
-// foundsItself reports whether n1 is to be started without --join, once, so that it founds the
-// cluster alone. That is for a new cluster with users, who may not allow initIfNew to log in.
+// foundsItself reports whether the nodes of the first site are to be started with --first-nodes, once,
+// so that they found the cluster by themselves. That is for a new cluster with users, who may not allow initIfNew to log in.
 func foundsItself(configs []config.Config) bool {
 	users := configs[0].Users
 	return (users.File != "" || len(users.Lines) > 0) && !slices.ContainsFunc(configs, hasData)
+}
+
+// firstNodesFlag returns the flag that names the nodes of the first site.
+func firstNodesFlag(configs []config.Config) string {
+	var names []string
+	for _, c := range bySite(configs)[0] {
+		names = append(names, c.Name)
+	}
+	return "--first-nodes=" + strings.Join(names, ",")
 }
 
 // nodeFolder matches the names of the nodes' folders.

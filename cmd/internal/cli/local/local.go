@@ -25,7 +25,8 @@ import (
 
 // options are the values of the flags of `local`.
 type options struct {
-	nodes  int // in each site
+	home   string // of the databases, once a site is added
+	nodes  int    // in each site
 	sites  int
 	port   int
 	dir    string
@@ -66,6 +67,7 @@ func Command(out cli.Output) *ffcli.Command {
 	fs := flag.NewFlagSet("dynaring local", flag.ContinueOnError)
 	fs.Var((*cli.Number)(&o.nodes), "nodes", "`NUMBER` nodes in each site, named n1, n2, …")
 	fs.Var((*cli.Number)(&o.sites), "sites", "`NUMBER` sites (data centres), named east, west, …; see --site-delay")
+	fs.StringVar(&o.home, "home", "", "`SITE` that alone writes, as locks and queues need: east; or none, so that\nevery site writes. A new cluster with several sites needs it")
 	fs.Var((*cli.Number)(&o.port), "port", "`PORT` n1's port for Redis clients; the others follow")
 	fs.StringVar(&o.dir, "dir", "dynaring-data", "`DIR` where the data is, one folder a node, and the logs")
 	fs.BoolVar(&o.tls, "tls", false, "serve clients, Sentinel and the other nodes by TLS only, with\ncertificates that are made in DIR/tls; --tls-auth-clients is optional")
@@ -76,10 +78,10 @@ func Command(out cli.Output) *ffcli.Command {
 			fs.Var(f.Value, f.Name, f.Usage)
 		}
 	})
-	groups := append([]cli.FlagGroup{{Title: "This cluster", Flags: []string{"nodes", "sites", "port", "dir", "tls"}}}, settings.Groups[1:]...)
+	groups := append([]cli.FlagGroup{{Title: "This cluster", Flags: []string{"nodes", "sites", "home", "port", "dir", "tls"}}}, settings.Groups[1:]...)
 	return &ffcli.Command{
 		Name:       "local",
-		ShortUsage: "dynaring local [--nodes 3] [--sites 1] [--port 7001] [--tls] [flags of serve]",
+		ShortUsage: "dynaring local [--nodes 3] [--sites 2 --home east] [--port 7001] [--tls] [flags of serve]",
 		ShortHelp:  "Run a cluster on this machine, one process a node.",
 		LongHelp: `Starts the nodes, waits until the cluster answers, says how to connect, and later
 what goes wrong. A node that dies is started again; one that is asked to stop stays
@@ -275,7 +277,7 @@ func (a runner) run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(checkPortsFree(configs), checkNoNodeOmitted(o.dir, configs)); err != nil {
+	if err := errors.Join(o.checkHome(configs), checkPortsFree(configs), checkNoNodeOmitted(o.dir, configs)); err != nil {
 		return err
 	}
 	exe, err := os.Executable()
@@ -289,11 +291,11 @@ func (a runner) run(ctx context.Context, o options) error {
 	ctx, stop := cli.UntilSignal(ctx, func(string) { say("\nStopping the nodes. The same command starts them again, with their data.") })
 	defer stop()
 	say("Starting %d nodes. Their data and their logs are in %s.\n", len(configs), o.dir)
-	w := &watcher{configs: configs, target: target, nodes: nodes, say: say, selfFounding: foundsItself(configs)}
-	for i, c := range configs {
+	w := &watcher{configs: configs, target: target, nodes: nodes, say: say, selfFounding: foundsItself(configs), home: o.home}
+	for _, c := range configs {
 		child := o.child(c)
-		if i == 0 && w.selfFounding {
-			child.firstArgs = []string{"--join="}
+		if w.selfFounding && c.Site == configs[0].Site {
+			child.firstArgs = []string{firstNodesFlag(configs)}
 		}
 		if err := nodes.start(child); err != nil {
 			return errors.Join(err, nodes.stop(stopTimeout))

@@ -29,7 +29,8 @@ type watcher struct {
 	denied       bool           // that user may not ask for the status, so only /ready is asked
 	nodes        *supervisor
 	say          func(format string, args ...any)
-	selfFounding bool // see foundsItself
+	selfFounding bool   // see foundsItself
+	home         string // for the sites that it adds
 	states       map[string]*nodeState
 }
 

@@ -82,18 +82,12 @@ func findExpiryOption(args [][]byte, first int) (at int, unit int64) {
 
 // reinstateExpiries gives the keys of the selected database their true expiries.
 func (p *replayer) reinstateExpiries(ctx context.Context) error {
-	for cursor := uint64(0); ; {
-		keys, next, err := p.conn.Scan(ctx, cursor, "", maxPipelineCommands).Result()
-		if err == nil {
-			err = p.reinstatePage(ctx, keys)
-		}
-		if err == nil && p.fieldsPostponed {
-			err = p.reinstateFields(ctx, keys)
-		}
-		if cursor = next; err != nil || cursor == 0 {
+	return p.forEachPage(ctx, func(keys []string) error {
+		if err := p.reinstatePage(ctx, keys); err != nil || !p.fieldsPostponed {
 			return err
 		}
-	}
+		return p.reinstateFields(ctx, keys)
+	})
 }
 
 func (p *replayer) reinstatePage(ctx context.Context, keys []string) error {

@@ -47,10 +47,21 @@ func run(ctx context.Context, o options, source string, stderr io.Writer) error 
 	if err != nil {
 		return err
 	}
-	j := &job{options: o, target: target, writable: map[int]bool{}, report: report{source: source, dryRun: o.dryRun, hasFilter: o.filter.isSet()}}
-	j.meter = progress.Start(stderr, "verifying", progress.Bytes)
+	j := newJob(o, target, source, stderr)
 	ctx, stop := cli.UntilSignal(ctx, func(line string) { j.meter.Printf("%s", line) }) // the last step of a large key can take many seconds more
 	defer stop()
+	return j.run(ctx, source, stderr)
+}
+
+func newJob(o options, target connect.Target, source string, stderr io.Writer) *job {
+	return &job{
+		options: o, target: target, writable: map[int]bool{}, meter: progress.Start(stderr, "verifying", progress.Bytes),
+		report: report{source: source, dryRun: o.dryRun, hasFilter: o.filter.isSet()},
+	}
+}
+
+// run restores the source, and prints the summary.
+func (j *job) run(ctx context.Context, source string, stderr io.Writer) (err error) {
 	if aof.Detect(source) {
 		err = j.replayLog(ctx, source)
 	} else {
@@ -135,7 +146,9 @@ func (j *job) begin(total int64) {
 	if !j.loader.TargetIsDynaring() {
 		product = "Redis or Valkey, NOT dynaring,"
 	}
-	j.meter.Printf("The target is %s at %s.", product, j.target)
+	if !j.report.atStartup {
+		j.meter.Printf("The target is %s at %s.", product, j.target)
+	}
 	j.report.begun = true
 	j.meter.Begin(title, progress.Keys)
 	j.meter.SetTotal(total)

@@ -238,6 +238,19 @@ func (p *replayer) selectDatabase(ctx context.Context, db int) error {
 	return nil
 }
 
+// forEachPage scans the keys of the selected database.
+func (p *replayer) forEachPage(ctx context.Context, visit func(keys []string) error) error {
+	for cursor := uint64(0); ; {
+		keys, next, err := p.conn.Scan(ctx, cursor, "", maxPipelineCommands).Result()
+		if err == nil {
+			err = visit(keys)
+		}
+		if cursor = next; err != nil || cursor == 0 {
+			return err
+		}
+	}
+}
+
 func (p *replayer) replay(ctx context.Context, r *aof.Reader) error {
 	p.postponed = map[int]bool{}
 	for {
@@ -292,6 +305,8 @@ func (p *replayer) queueCommand(ctx context.Context, logDB int, args [][]byte) e
 		p.databases.swap(dbs[0].db, dbs[1].db)
 		p.countCommand(db, args, nil)
 		return nil
+	case name == "trimslots":
+		return p.trimSlots(ctx, db, args)
 	case !p.writes[name]:
 		p.countCommand(db, args, errNotWrite)
 		return nil

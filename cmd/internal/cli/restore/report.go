@@ -23,6 +23,8 @@ type report struct {
 	taken  time.Time
 	lacks  string // the slots that a partial backup lacks
 
+	atStartup, acceptsCut bool // see [AtStartup]
+
 	hasFilter bool   // without one, only the bookkeeping of a copy is left out
 	evicted   string // see [endpoint.EvictionWatch.Problem]
 
@@ -44,7 +46,7 @@ func (r *report) notef(format string, args ...any) {
 func (r *report) describeFile(s rdbfile.Summary, o *options) {
 	r.taken = s.Header.Time
 	if s.Header.Cluster != "" && !s.Promise.Moment {
-		r.notef("the backup is not of one moment: dynaring backup FILE --verify says why")
+		r.notef("the backup is not of one moment: dynaring backup FILE --verify-only says why")
 	}
 	if s.Functions > 0 && o.skipsFunctions() {
 		r.notef("functions are left out with --db or --match: add --functions")
@@ -55,7 +57,10 @@ func (r *report) describeFile(s rdbfile.Summary, o *options) {
 }
 
 func (r *report) isComplete() bool {
-	return !r.isCut && r.evicted == "" && r.readOnly+r.Existing+r.Failed+r.LibrariesFailed+r.failedCommands+r.failedUsers == 0
+	if r.isCut && !r.acceptsCut || r.evicted != "" && !r.atStartup {
+		return false
+	}
+	return r.readOnly+r.Existing+r.Failed+r.LibrariesFailed+r.failedCommands+r.failedUsers == 0
 }
 
 // print writes the summary. err is what has ended the restore early, if anything.
@@ -87,7 +92,7 @@ func (r *report) print(w io.Writer, took time.Duration, err error) {
 			countIf(r.failedUsers, "user", ""), countIf(r.failedCommands, "command", "")),
 		"slots in doubt", r.lacks,
 		"EVICTED", r.evicted,
-		"without siblings", countIf(r.SiblingsDropped, "key", ": only the newest value is restored"),
+		"without siblings", countIf(r.SiblingsDropped, "key", ": of concurrent SETs or HSETs, only the newest value is restored"),
 	}
 	if !r.taken.IsZero() {
 		rows = append(rows, "as of", r.taken.UTC().Format(time.RFC3339))
@@ -102,6 +107,8 @@ func (r *report) headline(took string, err error) string {
 	switch {
 	case r.dryRun:
 		return fmt.Sprintf("Dry run of %s in %s: nothing was written.", r.source, took)
+	case err != nil && r.atStartup:
+		return fmt.Sprintf("Loading %s STOPPED after %s. The node's next start loads it again.", r.source, took)
 	case err != nil && r.isLog:
 		return fmt.Sprintf("The replay of %s STOPPED after %s. It cannot be resumed: to start over, empty the cluster with FLUSHALL.", r.source, took)
 	case err != nil:

@@ -19,7 +19,7 @@ var (
 	errUserExists = errors.New("it exists with other passwords or rules: --replace overwrites it")
 	errOwnUser    = errors.New("you are logged in as this user, and it has other passwords or rules in the backup: " +
 		"--replace overwrites it, and may lock you out")
-	errNoPassword = errors.New("it needs NO PASSWORD in the backup, of which --requirepass is not a part")
+	errNoPassword = errors.New("it needs NO PASSWORD in the backup")
 )
 
 // clusterUsers are the users that the cluster has now.

@@ -13,7 +13,9 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/cli/settings"
-	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/cmd/internal/node/clusterconfig"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/storage"
 )
 
 // CheckCommand returns `dynaring check`.
@@ -22,26 +24,31 @@ func CheckCommand(stdout io.Writer) *ffcli.Command {
 	flags := flag.NewFlagSet("dynaring check", flag.ContinueOnError)
 	s.Register(flags)
 	skipMissing := flags.Bool("skip-missing-files", false, "accept that certificates or a file of users are not on this machine")
+	pid := flags.Int(processFlag, 0, "`PID` take the flags and the environment of this running node (Linux)")
 	return &ffcli.Command{
 		Name:       "check",
-		ShortUsage: "dynaring check [FILE] [--skip-missing-files] [flags of serve]",
+		ShortUsage: "dynaring check [FILE] [--skip-missing-files] [flags of serve]\n  dynaring check --running-node PID",
 		ShortHelp:  "Say whether serve would accept some settings, and start nothing.",
 		LongHelp: `It reads the flags, the environment and FILE as serve does, and exits with 0 or 1.
-It opens neither a port nor the data directory, so it can run beside the node.`,
+It opens no port and changes nothing, so it can run beside the node. Before an upgrade,
+run the new release's check on each node.`,
 		FlagSet: flags,
 		Options: s.Sources(flags),
 		UsageFunc: func(c *ffcli.Command) string {
-			return cli.UsageText(c, append([]cli.FlagGroup{{Title: "The check", Flags: []string{"skip-missing-files"}}}, settings.Groups...))
+			return cli.UsageText(c, append([]cli.FlagGroup{{Title: "The check", Flags: []string{"skip-missing-files", processFlag}}}, settings.Groups...))
 		},
-		Exec: func(_ context.Context, args []string) error {
+		Exec: func(ctx context.Context, args []string) error {
 			if err := cli.NoArgs(args); err != nil {
 				return err
+			}
+			if *pid != 0 {
+				return checkProcess(ctx, *pid, stdout)
 			}
 			s.Resolve(flags)
 			if _, err := os.Stat(s.Node.Users.File); *skipMissing && errors.Is(err, fs.ErrNotExist) {
 				s.Node.Users.File = ""
 			}
-			err := errors.Join(s.Node.Validate(), admin.CheckParameters(s.Node.GivenParameters()))
+			err := errors.Join(s.Node.Validate(), checkUpgradedBound(s.Node), checkNewNode(s.Node))
 			if *skipMissing {
 				err = withoutMissingFiles(err)
 			}
@@ -51,6 +58,32 @@ It opens neither a port nor the data directory, so it can run beside the node.`,
 			return err
 		},
 	}
+}
+
+// checkUpgradedBound predicts [clusterconfig.ErrChooseBound] from the format of the data directory.
+// It cannot see whether the cluster has a max-data already, so it asks for the choice then too.
+func checkUpgradedBound(c config.Config) error {
+	c, err := c.Complete()
+	if err != nil || !c.HasOnlyMaxmemory() {
+		return nil // Validate reports the error
+	}
+	format, err := storage.ReadFormat(c.DataDir)
+	if c.HoldsUpgrade() || format != 0 && clusterconfig.PredatesMaxmemory(format) {
+		return clusterconfig.ErrChooseBound
+	}
+	return err
+}
+
+// checkNewNode reports what a node refuses only while it has no data directory.
+func checkNewNode(c config.Config) error {
+	c, err := c.Complete()
+	if err != nil {
+		return nil // Validate reports the error
+	}
+	if format, err := storage.ReadFormat(c.DataDir); err != nil || format != 0 {
+		return nil
+	}
+	return c.Users.ValidateForNewNode()
 }
 
 // withoutMissingFiles returns those of some joined errors that have another cause than a missing file.

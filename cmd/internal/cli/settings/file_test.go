@@ -38,7 +38,7 @@ func TestNoConfigFile(t *testing.T) {
 }
 
 // Every line of a redis.conf becomes a flag, is handed to the node (which logs it if it has no effect),
-// is refused, or is named in a warning.
+// is refused, or is named in the log.
 func TestNoLineIsIgnoredSilently(t *testing.T) {
 	t.Parallel()
 	draft, err := admin.NewDraft()

@@ -15,23 +15,26 @@ import (
 
 // Settings are the values of the flags of `serve`.
 type Settings struct {
-	Node  config.Config
-	File  string
-	Notes []string // warnings about the file, for the log
+	Node   config.Config
+	File   string
+	Unused []string // the harmless lines of a redis.conf that have no effect, for the log
+	Notes  []string // warnings about the file, for the log
+
+	RedisData RedisData
 }
 
 // BackupFlags are the flags for the backups that a cluster makes of itself.
 var BackupFlags = append([]string{"backup-to", "backup-schedule", "backup-keep", "backup-rdb-version"}, destination.S3Flags...)
 
 // BoundFlags are the flags for the bound on each node's data. Each is a parameter of CONFIG.
-var BoundFlags = []string{maxdata.MaxDataName, maxdata.PolicyName, maxdata.DatabasesName}
+var BoundFlags = []string{maxdata.MaxDataName, admin.MaxmemoryName, maxdata.PolicyName, maxdata.DatabasesName}
 
 // Groups arranges the help; every flag of serve is in one group.
 var Groups = []cli.FlagGroup{
 	{Title: "Who and where", Flags: []string{"name", "addr", "addr-mode", "cluster-addr", "cluster-replica-addr", "peer-addr", "gossip-addr", "http-addr", "sentinel-addr", "sentinel-name", "sentinel-no-replicas", "replica-addr", "advertise-host", "unixsocket", "unixsocketperm", "data-dir"}},
 	{Title: "The cluster (n, placement, partitions and tokens are fixed when it is founded)", Flags: []string{"join", "first-nodes", "n", "r", "w", "placement", "partitions", "tokens", "weight", "zone", "site", "site-suspend-after", "site-delay"}},
 	{Title: "Data", Flags: []string{"durability", "pipeline-order", "lease-reads", "clock-max", "cache", "min-free-disk", "hint-limit", "whole-limit", "background-p99", "background-rate"}},
-	{Title: "A bounded cache (they seed the cluster's settings once; then CONFIG SET changes those)", Flags: BoundFlags},
+	{Title: "A bounded cache (the cluster's settings: a flag counts when it is new or changed)", Flags: BoundFlags},
 	{Title: "Backups", Flags: append([]string{saveToFlag}, BackupFlags...)},
 	{Title: "Safety", Flags: []string{"requirepass", "aclfile", UserFlag, RescueFlag, "protected-mode", renameFlag, "http-auth", "cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca", "peer-tls-transition"}},
 	{Title: "TLS for clients", Flags: []string{"tls-addr", "tls-cluster-addr", "tls-cluster-replica-addr", "tls-sentinel-addr", "tls-replica-addr", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
@@ -91,17 +94,18 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.Var(orOff{(*size)(&c.BackgroundRate), "write a size as 100MiB, or off"}, "background-rate", "`SIZE` that repairs and transfers move a second at most, or off")
 
 	fs.Var(parameterValue{maxdata.MaxDataName, &c.MaxData}, maxdata.MaxDataName, "`SIZE` of the keys and values on each node, as in 20gb (default: no bound)")
+	fs.Var(parameterValue{admin.MaxmemoryName, &c.MaxMemory}, admin.MaxmemoryName, "`SIZE` Redis's name for --max-data, which wins if both are given")
 	fs.Var(parameterValue{maxdata.PolicyName, &c.MaxMemoryPolicy}, maxdata.PolicyName, "`POLICY` beyond it, as in Redis: allkeys-lru, volatile-ttl, …\n(default: noeviction)")
 	fs.Var(parameterValue{maxdata.DatabasesName, &c.EvictDatabases}, maxdata.DatabasesName, "`NUMBER,…` of the databases whose keys may be evicted (default: all)")
 
 	fs.StringVar(&c.Backups.To, "backup-to", "", "`FOLDER` or s3://BUCKET/PREFIX, to which the cluster backs itself up")
 	fs.StringVar(&c.Backups.Schedule, "backup-schedule", c.Backups.Schedule, "`WHEN` an interval (6h), a cron line in UTC (\"0 3 * * *\"),\nor off: only for BGSAVE")
 	fs.Var((*cli.Number)(&c.Backups.Keep), "backup-keep", "`NUMBER` of scheduled backups that are kept there, and of BGSAVE's")
-	fs.Var((*cli.Number)(&c.Backups.RDBVersion), "backup-rdb-version", "`NUMBER` 10, or 12: Redis 7.4 and later load the expiries of hash fields, Valkey nothing")
+	fs.Var((*cli.Number)(&c.Backups.RDBVersion), "backup-rdb-version", "`NUMBER` 10, which Valkey and Redis 7.0 load without the expiries of hash fields;\n12; or 0, which is 12 if a field expires, and otherwise 10")
 	fs.StringVar(&c.Backups.SaveTo, saveToFlag, "", "`FILE` that SAVE and BGSAVE write, as Redis writes dump.rdb")
 	c.Backups.S3.Register(fs)
 
-	fs.StringVar(&c.RequirePass, "requirepass", "", "`PASSWORD` the password that clients must give")
+	fs.StringVar(&c.RequirePass, "requirepass", "", "`PASSWORD` the password that clients must give: a change at one node\nholds at all")
 	registerUsers(fs, c)
 	fs.Var((*yesNo)(&c.ProtectedMode), "protected-mode", "`yes|no` without a password, serve this machine's clients only")
 	fs.Var((*renames)(&c.Renames), renameFlag, "`COMMAND,…` to be disabled; \"COMMAND NEW\" renames one\n(may be repeated)")

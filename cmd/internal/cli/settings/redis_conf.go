@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -31,7 +30,6 @@ type redisConf struct {
 	last    map[string]redisLine
 	renames renames
 	users   []redisLine
-	unknown []string
 	notes   []string // warnings about behaviour that differs from Redis
 	errs    errorList
 }
@@ -48,12 +46,13 @@ func (s *Settings) applyRedisConf(fs *flag.FlagSet, text []byte, set func(flag, 
 	c.applyAddresses()
 	c.applyLineFlags()
 	c.applyDataDir()
+	s.RedisData = c.redisData()
 	c.applyDump(&s.Node.Backups)
 	s.Node.RedisConfig = append(c.applyParameters(), s.Node.RedisConfig...)
 	s.Node.Renames = append(c.renames, s.Node.Renames...)
 	c.applyUsers(&s.Node.Users)
-	c.noteIgnored()
-	s.Notes = c.notes
+	s.Node.NoDebug = !c.allowsDebug()
+	s.Notes, s.Unused = c.notes, c.unusedLines()
 	if len(c.errs) > 0 { // also report what validation would refuse next
 		next := *s
 		next.Resolve(fs)
@@ -90,7 +89,7 @@ var valkeyNames = map[string]string{
 	"commandlog-execution-slower-than": "slowlog-log-slower-than", "commandlog-slow-execution-max-len": "slowlog-max-len",
 }
 
-// plainName matches the names of parameters. Every release of Redis and Valkey has some new ones.
+// plainName matches the names of parameters.
 var plainName = regexp.MustCompile(`^[a-z][a-z0-9]*([._-][a-z0-9]+)*$`)
 
 // addLine applies a line, or records what is wrong with it. Parameters that Redis cannot change
@@ -112,18 +111,11 @@ func (c *redisConf) addLine(l redisLine) {
 	case l.name == renameFlag:
 		c.addRename(l)
 	case name == "activedefrag": // CONFIG SET refuses yes, as a Redis without its own allocator does
-		if l.value() != "no" {
-			c.note("the line activedefrag has no effect here")
-		}
-	case name == "tls-auth-clients-user" && !slices.Contains([]string{"cn", "off"}, strings.ToLower(l.value())):
-		c.note("the line tls-auth-clients-user has no effect: only the CN of a certificate can name a user here")
 	case name != "" && settable:
 		c.setParameter(l, name)
 	case name != "", slices.Contains(lineFlags, l.name): // it means nothing, or has a flag
-	case misspelt(l.name) != "" || !plainName.MatchString(l.name):
-		c.errs.add(l.at, "Redis has no parameter %q%s", l.name, misspelt(l.name))
 	default:
-		c.unknown = append(c.unknown, l.name)
+		c.addUnknownLine(l)
 	}
 }
 
@@ -158,9 +150,10 @@ type unsupported struct {
 var unsupportedLines = map[string]unsupported{
 	"cluster-enabled": {"join", "name the nodes of the cluster with --join, and found it with dynaring cluster init; " +
 		"cluster-aware clients connect to --cluster-addr"},
-	"loadmodule": {"", "modules cannot be loaded here: remove the line"},
-	"replicaof":  {"join", "nodes have no master: name the nodes of the cluster with --join"},
-	"sentinel":   {"", "this is the file of a Sentinel, not of a server: every node is its own Sentinel, with --sentinel-addr and --sentinel-name"},
+	"socket-mark-id": {"", "outgoing connections cannot be marked: remove the line, and let the firewall mark them by the node's user or cgroup"},
+	"loadmodule":     {"", "modules cannot be loaded here: remove the line"},
+	"replicaof":      {"join", "nodes have no master: name the nodes of the cluster with --join"},
+	"sentinel":       {"", "this is the file of a Sentinel, not of a server: every node is its own Sentinel, with --sentinel-addr and --sentinel-name"},
 }
 
 // enables reports whether a line is effective and turns its feature on. name is the canonical
@@ -305,11 +298,10 @@ func (c *redisConf) applyDataDir() {
 		c.noteOverridden(line, "data-dir")
 		return
 	}
-	ours := filepath.Join(line.value(), "dynaring")
-	c.setFlag(line, "data-dir", ours)
-	if !exists(ours) { // the node's first start
-		c.noteRedisData(line.value())
+	if _, err := os.Stat(line.value()); errors.Is(err, os.ErrNotExist) { // the node would found an empty cluster there
+		c.errs.add(line.at, "dir %s does not exist: mount its volume, or create the folder", line.value())
 	}
+	c.setFlag(line, "data-dir", filepath.Join(line.value(), dataSubdir))
 }
 
 func exists(file string) bool {
@@ -322,7 +314,8 @@ func (c *redisConf) applyParameters() (others []admin.Parameter) {
 	for _, p := range c.draft.Changed() {
 		switch flag := parameterFlags[p.Name]; flag {
 		case "":
-			if p.Name != "tls-port" { // applyAddresses has set a flag
+			isOverridden := p.Name == "appendfsync" && c.given["durability"]
+			if p.Name != "tls-port" && !isOverridden { // for tls-port, applyAddresses has set a flag
 				others = append(others, p)
 			}
 		case "log-level":
@@ -338,7 +331,7 @@ func (c *redisConf) applyParameters() (others []admin.Parameter) {
 	}
 	if only, sync := c.last["appendonly"], c.last["appendfsync"]; only.at != "" || sync.at != "" {
 		durability := "interval"
-		if c.draft.Value("appendonly") == "yes" && c.draft.Value("appendfsync") == "always" {
+		if c.draft.Value("appendfsync") == "always" {
 			durability = "always"
 		}
 		c.setFlag(c.last[cmp.Or(sync.name, only.name)], "durability", durability)
@@ -346,29 +339,17 @@ func (c *redisConf) applyParameters() (others []admin.Parameter) {
 	return others
 }
 
-// startupParameters can be set only at startup, and become flags.
-var startupParameters = []string{"aclfile", "bind", "port", "dir", "databases", "unixsocket", "unixsocketperm"}
-
-// noteIgnored warns of the ineffective lines that the node never sees. The node logs the other
-// ineffective lines itself, as it does for CONFIG SET.
-func (c *redisConf) noteIgnored() {
-	var inert []string
-	for _, name := range slices.Sorted(maps.Keys(c.last)) {
-		known, settable := c.draft.Find(name)
-		if _, refused := unsupportedLines[name]; known == "" || settable || refused || slices.Contains(startupParameters, name) {
-			continue
-		}
-		switch warning, differs := c.draft.Ignored(name, c.last[name].value()); {
-		case warning != "":
-			c.note("%s", warning)
-		case differs:
-			inert = append(inert, name)
-		}
+// allowsDebug reports whether local clients may use DEBUG. As in Redis, they may not unless a line says so.
+func (c *redisConf) allowsDebug() bool {
+	l := c.last["enable-debug-command"]
+	switch strings.ToLower(l.value()) {
+	case "yes", "local":
+		return true
+	case "no", "":
+	default:
+		c.errs.add(l.at, "%s %s: use no, local or yes", l.name, l.value())
 	}
-	if len(inert) > 0 {
-		c.note("these lines have no effect here: %s", strings.Join(inert, ", "))
-	}
-	c.noteUnknown()
+	return false
 }
 
 // note adds a warning for the log, once.
@@ -398,8 +379,6 @@ func RedisAdvice(name string) string {
 		return "did you mean --" + UserFlag + "?"
 	case parameter == "tls-port":
 		return "did you mean --tls-addr?"
-	case parameter == "maxmemory":
-		return "did you mean --max-data, which bounds the data, or --cache, which sizes the memory?"
 	case settable:
 		return fmt.Sprintf("write it as --%s %q", RedisConfigFlag, name+" VALUE")
 	case unsupportedLines[parameter].why != "":

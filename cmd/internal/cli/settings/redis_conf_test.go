@@ -45,6 +45,12 @@ func whatServeReads(dir string, args []string) string {
 	for _, l := range s.Node.Users.Lines {
 		fmt.Fprintf(&out, "%s:%d: user %s\n", l.File, l.Number, l.Words[1])
 	}
+	if len(s.Unused) > 0 {
+		fmt.Fprintln(&out, "no effect:", strings.Join(s.Unused, " "))
+	}
+	if strings.HasSuffix(s.File, ".conf") && !s.Node.NoDebug {
+		fmt.Fprintln(&out, "DEBUG is allowed")
+	}
 	for _, note := range s.Notes {
 		fmt.Fprintln(&out, "warning:", note)
 	}

@@ -2,7 +2,6 @@ package settings
 
 import (
 	"flag"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -10,8 +9,8 @@ import (
 )
 
 // lineFlags are the flags that Redis lacks and that may be lines of a redis.conf, as UserFlag may.
-// The other flags must stay without effect there, because running nodes may have such lines:
-// if data-dir took effect, an upgraded node would start with an empty database.
+// The other flags are refused there, because earlier releases ignored such lines: if data-dir
+// took effect, an upgraded node would start with an empty database.
 var lineFlags = append([]string{
 	"addr-mode", "compatible-with", "http-auth", "lease-reads", "peer-tls-transition", "pipeline-order", "request-memory", "sentinel-addr", "sentinel-name", "sentinel-no-replicas",
 	"tls-addr", "tls-cluster-addr", "tls-sentinel-addr", "replica-addr", "tls-replica-addr",
@@ -46,19 +45,6 @@ func flagValue(f *flag.Flag, l redisLine) (string, error) {
 		return strings.Join(strings.Fields(strings.ReplaceAll(l.value(), ",", " ")), ","), nil
 	}
 	return l.value(), nil
-}
-
-// noteUnknown warns of the lines that are neither parameters of Redis nor in lineFlags.
-func (c *redisConf) noteUnknown() {
-	isFlag := func(name string) bool { return c.flags.Lookup(name) != nil }
-	for _, name := range c.unknown {
-		if isFlag(name) {
-			c.note("the line %s has no effect in a redis.conf: use --%s or %s, or a TOML file", name, name, envName(name))
-		}
-	}
-	if others := slices.DeleteFunc(slices.Clone(c.unknown), isFlag); len(others) > 0 {
-		c.note("these lines are not known here, and do nothing: %s", strings.Join(others, ", "))
-	}
 }
 
 // envName returns the environment variable of a flag.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/BurntSushi/toml"
 
@@ -18,16 +19,24 @@ import (
 	"github.com/dynaring/dynaring/storage/atomicfile"
 )
 
-// Process returns the process-level operations for CONFIG: the log level, and rewriting the
-// file.
-func (s *Settings) Process(level *slog.LevelVar) admin.Process {
-	p := admin.Process{Level: level}
+// Process returns the process-level operations for CONFIG: the settings of the log, and
+// rewriting the file.
+func (s *Settings) Process() admin.Process {
+	p := admin.Process{Level: new(slog.LevelVar), HidesUserData: new(atomic.Bool)}
+	p.Level.Set(s.Node.LogLevel)
+	p.HidesUserData.Store(s.Node.GivenValue(admin.HideUserDataName) == "yes")
 	if s.File == "" {
 		return p
 	}
 	p.ConfigFile, _ = filepath.Abs(s.File)
-	file, start := p.ConfigFile, s.Node.RedisConfig
-	p.Rewrite = func(changed []admin.Parameter) error { return rewriteFile(file, start, changed) }
+	file, start, n := p.ConfigFile, s.Node.RedisConfig, s.Node.N
+	p.Rewrite = func(changed []admin.Parameter) error {
+		// CONFIG SET takes any number, as in Redis, but the node has to start with its file.
+		if err := admin.CheckMinReplicas(slices.Concat(start, changed), n); err != nil {
+			return err
+		}
+		return rewriteFile(file, start, changed)
+	}
 	return p
 }
 

@@ -24,7 +24,7 @@ const RescueFlag = "rescue-password"
 func registerUsers(fs *flag.FlagSet, c *config.Config) {
 	s := &c.Users
 	fs.StringVar(&c.RescuePassword, RescueFlag, "", "`PASSWORD` after a lock-out: lets the user rescue do everything\nat this node")
-	fs.StringVar(&s.File, "aclfile", "", "`FILE` of users, as in Redis: a start applies it if it has changed,\nunless commands have changed the users")
+	fs.StringVar(&s.File, "aclfile", "", "`FILE` of users, as in Redis: a start applies it if it has changed")
 	fs.Var((*userLines)(&s.Lines), UserFlag, "`RULES` a user in place of that file, as in \"app on #HASH ~* +@all\"\n(may be repeated)")
 }
 
@@ -69,12 +69,11 @@ func (c *redisConf) applyUsers(s *userfile.Source) {
 		}
 		c.setFlag(file, "aclfile", path)
 	}
-	s.Optional = c.given["requirepass"] && !c.given["aclfile"]
 	if password := c.last["requirepass"].value(); password != "" {
 		s.RequirePassHash = fmt.Sprintf("#%x", sha256.Sum256([]byte(password)))
 	}
 	if len(c.users) > 0 && !slices.ContainsFunc(c.users, func(l redisLine) bool { return !c.isGenerated(l) }) {
-		c.noteOtherPassword(c.last["user"], s.RequirePassHash)
+		c.noteOtherPassword(c.last["user"], s)
 		return
 	}
 	for _, l := range c.users {
@@ -94,8 +93,12 @@ func (c *redisConf) isGenerated(l redisLine) bool {
 }
 
 // noteOtherPassword warns of a generated line that has a password besides requirepass.
-func (c *redisConf) noteOtherPassword(l redisLine, requirePassHash string) {
-	if slices.ContainsFunc(l.words, func(rule string) bool { return strings.HasPrefix(rule, "#") && rule != requirePassHash }) {
-		c.note("the line user default has no effect: its password is not that of requirepass, which holds")
+func (c *redisConf) noteOtherPassword(l redisLine, s *userfile.Source) {
+	if !slices.ContainsFunc(l.words, func(rule string) bool { return strings.HasPrefix(rule, "#") && rule != s.RequirePassHash }) {
+		return
+	}
+	c.note("the line user default has no effect: its password is not that of requirepass, which holds")
+	if !slices.Contains(l.words, s.RequirePassHash) {
+		s.Contradiction = fmt.Sprintf("%s:%d", l.file, l.number)
 	}
 }

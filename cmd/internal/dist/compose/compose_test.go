@@ -17,8 +17,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/dist/lab"
 )
 
-// password is the default of compose.yaml.
-const password = "dynaring"
+const password = "of-clients"
 
 func TestMain(m *testing.M) { os.Exit(lab.WithPodman(m)) }
 
@@ -80,6 +79,8 @@ func want(t *testing.T, reply string, port int, command ...any) {
 
 func TestCompose(t *testing.T) {
 	loadImage(t)
+	t.Setenv("DYNARING_REQUIREPASS", password)
+	t.Setenv("DYNARING_CLUSTER_SECRET", "of the nodes alone")
 	const up = "docker-compose up --wait --wait-timeout 120"
 	t.Cleanup(func() { try("docker-compose down --volumes") })
 	run(t, up)

@@ -1,8 +1,11 @@
 package image_test
 
 import (
+	"errors"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -45,16 +48,35 @@ func TestComposeUsesThisVersionAndPublishesOnLoopback(t *testing.T) {
 		}
 		for _, port := range s.Ports {
 			if !strings.HasPrefix(port, "127.0.0.1:") {
-				t.Errorf("%s publishes %s to other machines, and its password is public", name, port)
+				t.Errorf("%s publishes %s to other machines", name, port)
 			}
 		}
 	}
 }
 
-func TestComposeAcceptsTheFile(t *testing.T) {
+// The file has no password or secret of its own, which everybody would know. Its first command makes them.
+func TestComposeNeedsItsOwnSecrets(t *testing.T) {
 	t.Parallel()
-	out, err := exec.Command(testenv.Need(t, "docker-compose"), "--file", composeFile, "config", "--quiet").CombinedOutput()
-	if err != nil {
-		t.Errorf("%v: %s", err, out)
+	compose, folder := testenv.Need(t, "docker-compose"), t.TempDir()
+	run := func(argv ...string) (string, error) {
+		cmd := exec.Command(argv[0], argv[1:]...)
+		cmd.Dir = folder
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+	text, err := os.ReadFile(composeFile)
+	if err := errors.Join(err, os.WriteFile(filepath.Join(folder, "compose.yaml"), text, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := run(compose, "config"); err == nil || !strings.Contains(out, "write the file .env") {
+		t.Errorf("without .env: %v: %s", err, out)
+	}
+	testenv.Need(t, "openssl")
+	if out, err := run("sh", "-c", regexp.MustCompile(`\(umask.*`).FindString(string(text))); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	out, err := run(compose, "config")
+	if secrets := regexp.MustCompile(`_(REQUIREPASS|PASS|CLUSTER_SECRET): "?[0-9a-f]{32}`).FindAllString(out, -1); err != nil || len(secrets) < 9 {
+		t.Errorf("with .env: %v: %s", err, out)
 	}
 }

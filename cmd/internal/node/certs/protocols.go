@@ -32,6 +32,11 @@ func limitProtocols(c *tls.Config, s admin.TLSSettings) (warnings []string, err 
 	if c.MinVersion != slices.Min(allowed) {
 		warnings = append(warnings, "tls-protocols skips a version, which Go cannot: the oldest that is allowed is "+tls.VersionName(c.MinVersion))
 	}
+	if c.MaxVersion == tls.VersionTLS13 {
+		if err := checkCiphersuites(s.Ciphersuites); err != nil {
+			return nil, err
+		}
+	}
 	if s.Ciphers == "" || c.MinVersion == tls.VersionTLS13 {
 		return warnings, nil
 	}
@@ -49,6 +54,17 @@ func limitProtocols(c *tls.Config, s admin.TLSSettings) (warnings []string, err 
 	}
 	c.MinVersion = tls.VersionTLS13
 	return append(warnings, "tls-ciphers leaves no cipher suite that Go offers for the certificate's key, so clients need TLS 1.3: add ECDHE+AESGCM"), nil
+}
+
+// checkCiphersuites refuses a value of tls-ciphersuites that forbids one of the suites of TLS 1.3, because Go offers them all.
+func checkCiphersuites(text string) error {
+	allowed := strings.Split(strings.ReplaceAll(text, " ", ""), ":")
+	for _, id := range []uint16{tls.TLS_AES_128_GCM_SHA256, tls.TLS_AES_256_GCM_SHA384, tls.TLS_CHACHA20_POLY1305_SHA256} {
+		if name := tls.CipherSuiteName(id); text != "" && !slices.Contains(allowed, name) {
+			return fmt.Errorf("tls-ciphersuites lacks %s, which Go cannot turn off in TLS 1.3: add it, or choose suites by tls-protocols TLSv1.2 and tls-ciphers", name)
+		}
+	}
+	return nil
 }
 
 // parseVersions returns the versions that a value of tls-protocols allows.

@@ -3,11 +3,9 @@ package clusterconfig
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/resp/admin"
-	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
@@ -100,19 +98,11 @@ func (t *Table) InheritFromDirectory() {
 func (t *Table) inheritFromMembers() {
 	switch {
 	case t.inherit("") != "":
-	case t.knowsMemberWithRedis70():
+	case t.knowsMemberBefore(firstWithRedis74):
 		t.inherit(redis70)
 	case t.opt.Store.Format() == storage.FormatLongRows, t.Register.IsFounder():
 		t.inherit(redis74)
 	}
-}
-
-func (t *Table) knowsMemberWithRedis70() bool {
-	v := t.opt.Mesh.View()
-	return slices.ContainsFunc(v.Ring.Everyone(), func(m ring.Member) bool {
-		meta, heard := v.Members[m.Name]
-		return heard && peer.Version(meta.Newest) < firstWithRedis74
-	})
 }
 
 // ExchangeRedisVersion compares inherited versions with a peer that this node has just connected to.

@@ -30,6 +30,10 @@ const checkEvery = time.Second
 // Options configure a [Table].
 type Options struct {
 	Joining bool // the data directory is new, or a stale copy
+	// OnlyMaxmemory says that the file's max-data comes from maxmemory: see [ErrChooseBound].
+	OnlyMaxmemory bool
+	// MaxmemoryLine is the file's maxmemory, also beside a max-data.
+	MaxmemoryLine string
 	// OnChange is called with the settings in force, at first and whenever they change. It must not
 	// call the table.
 	OnChange func(*maxdata.Settings)
@@ -53,7 +57,9 @@ type Table struct {
 	opt     Options
 	redis70 atomic.Bool // see AnnouncesRedis70
 
-	savedInherited string // what the disk holds; only the start and Run use it
+	hasOldDirectory bool               // at the start: see maxmemory.go
+	lastFile        maxdata.Parameters // see edits.go; only the start and Run use it
+	savedInherited  string             // what the disk holds; only the start and Run use it
 
 	mu       sync.Mutex
 	file     maxdata.Parameters // of this node's file and flags
@@ -76,12 +82,12 @@ func Open(o Options) (t *Table, err error) {
 		Store: o.Store, Mesh: o.Mesh, Logger: o.Logger,
 	})
 	if err == nil {
-		err = t.loadInherited()
+		err = errors.Join(t.loadInherited(), t.loadLastFile())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the cluster's settings in the data directory: %w", err)
 	}
-	return t, nil
+	return t, t.checkOldDirectory()
 }
 
 func encode(p maxdata.Parameters) []byte {
@@ -131,7 +137,11 @@ func (t *Table) Parameters() maxdata.Parameters {
 	if t.needsSeed() && !t.unseeded {
 		all = merge(all, t.file)
 	}
-	all[admin.RedisVersionName], all[admin.EventsName] = t.redisVersion, merge(t.file, t.cluster, t.own)[admin.EventsName]
+	all[admin.RedisVersionName] = t.redisVersion
+	layered := merge(t.file, t.cluster, t.own)
+	for _, name := range admin.NodeDefaultNames {
+		all[name] = layered[name]
+	}
 	return all
 }
 
@@ -192,13 +202,13 @@ func overrules(before, after maxdata.Parameters, name string) bool {
 
 // isFixedByBound reports whether a parameter decides what is evicted, so that no node may have its own value.
 func isFixedByBound(cluster maxdata.Parameters, name string) bool {
-	return hasBound(cluster) && name != admin.EventsName
+	return hasBound(cluster) && !slices.Contains(admin.NodeDefaultNames, name)
 }
 
-// withoutEvents returns the parameters of a file that become the cluster's with its first max-data.
-func withoutEvents(file maxdata.Parameters) maxdata.Parameters {
+// withoutNodeDefaults returns the parameters of a file that become the cluster's with its first max-data.
+func withoutNodeDefaults(file maxdata.Parameters) maxdata.Parameters {
 	file = maps.Clone(file)
-	delete(file, admin.EventsName)
+	maps.DeleteFunc(file, func(name, _ string) bool { return slices.Contains(admin.NodeDefaultNames, name) })
 	return file
 }
 
@@ -212,7 +222,7 @@ func (t *Table) Set(ctx context.Context, changes maxdata.Parameters) error {
 	err := t.changeRegister(ctx, func(cluster maxdata.Parameters) (maxdata.Parameters, error) {
 		t.forgetOwn(changes) // now, so that no proposal of an older value can follow this change
 		if hasBound(changes) && !hasBound(cluster) {
-			return merge(maxdata.Defaults().Parameters(), withoutEvents(file), cluster, own, changes), nil
+			return merge(maxdata.Defaults().Parameters(), withoutNodeDefaults(file), cluster, own, changes), nil
 		}
 		return merge(cluster, changes), nil
 	})
@@ -303,7 +313,7 @@ func explain(err error) error {
 	case errors.As(err, &inDoubt):
 		return command.Fault(fmt.Sprintf("UNCERTAIN the change to the cluster's settings may yet take effect: %v. Repeat it to be sure", err))
 	case errors.Is(err, register.ErrNotMember):
-		return command.Fault(fmt.Sprintf("ERR max-data, evict-databases and announce-redis-version belong to the cluster, and %v", err))
+		return command.Fault(fmt.Sprintf("ERR maxmemory, max-data, evict-databases and announce-redis-version belong to the cluster, and %v", err))
 	}
 	return command.Fault(fmt.Sprintf("NOQUORUM the cluster's settings were not changed: %v", err))
 }
@@ -324,7 +334,10 @@ func (t *Table) seed(ctx context.Context) error {
 		if _, set := cluster[maxdata.MaxDataName]; set {
 			return nil, errSeeded
 		}
-		return merge(maxdata.Defaults().Parameters(), cluster, withoutEvents(file), own, selectRedisVersion(cluster)), nil
+		if t.opt.OnlyMaxmemory && t.hasIgnoredMaxmemory(cluster) {
+			return nil, ErrChooseBound
+		}
+		return merge(maxdata.Defaults().Parameters(), cluster, withoutNodeDefaults(file), own, selectRedisVersion(cluster)), nil
 	})
 	if errors.Is(err, errSeeded) {
 		return nil
@@ -332,16 +345,22 @@ func (t *Table) seed(ctx context.Context) error {
 	t.mu.Lock()
 	t.unseeded = err != nil
 	t.mu.Unlock()
+	if errors.Is(err, ErrChooseBound) {
+		return err
+	}
 	return explain(err)
 }
 
 // proposal returns the register's parameters as this node knows them, and what it wants changed: its
 // own values, and the file's evict-databases if the cluster has none. A max-data that is set at
-// another node must spare the same databases.
+// another node must spare the same databases. It also proposes the record of an upgrade (maxmemory.go).
 func (t *Table) proposal() (known, proposed maxdata.Parameters) {
 	file, known, proposed := t.layers()
 	if databases := file[maxdata.DatabasesName]; databases != "" && known[maxdata.DatabasesName] == "" {
 		proposed = merge(proposed, maxdata.Parameters{maxdata.DatabasesName: databases})
+	}
+	if known[maxdata.MaxDataName] == "" && known[ignoredMaxmemoryName] == "" && t.hasIgnoredMaxmemory(known) {
+		proposed = merge(proposed, maxdata.Parameters{ignoredMaxmemoryName: "yes"})
 	}
 	return known, proposed
 }
@@ -369,16 +388,21 @@ func (t *Table) propose(ctx context.Context) error {
 	return err
 }
 
-// Run seeds the cluster's settings from the file, proposes this node's own, and warns while the file
-// differs from the cluster, until ctx ends. The node must be a member.
+// Run seeds the cluster's settings from the file, applies its edits, proposes this node's own, and warns while the file
+// differs from the cluster, until ctx ends or it fails with [ErrChooseBound]. The node must be a member.
 func (t *Table) Run(ctx context.Context) error {
 	var refusal, differences string // the last ones that were logged
 	for {
 		t.inheritFromMembers()
 		t.saveInherited()
-		if err := t.seed(ctx); err != nil && ctx.Err() == nil && err.Error() != refusal {
+		if err := t.seed(ctx); errors.Is(err, ErrChooseBound) {
+			return err
+		} else if err != nil && ctx.Err() == nil && err.Error() != refusal {
 			refusal = err.Error()
 			t.opt.Logger.Warn("max-data of the file or flag has no effect until the cluster takes it", "err", err)
+		}
+		if err := t.applyEdits(ctx); err != nil {
+			t.opt.Logger.Debug("the cluster has not taken the edits of this node's file", "err", err)
 		}
 		if err := t.seedRedisVersion(ctx); err != nil {
 			t.opt.Logger.Debug("the cluster has not taken the version of Redis to announce", "err", err)

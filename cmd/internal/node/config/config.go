@@ -142,7 +142,9 @@ type Config struct {
 	// RedisConfig holds parameters that the node sets when it starts, as CONFIG SET does.
 	RedisConfig []admin.Parameter
 	// The flags that seed the cluster's bound on data, as CONFIG SET takes them; "": not given.
-	MaxData, MaxMemoryPolicy, EvictDatabases string
+	MaxData, MaxMemory, MaxMemoryPolicy, EvictDatabases string
+	// NoDebug refuses DEBUG to local clients too.
+	NoDebug bool
 
 	// CompatibleWith is the release whose peer protocol and data format the node keeps; "": its own.
 	CompatibleWith string
@@ -214,7 +216,7 @@ func Default() Config {
 		WholeLimit:     txn.DefaultMaxBytes,
 		BackgroundP99:  pace.DefaultThreshold,
 		BackgroundRate: pace.DefaultMaxRate,
-		Backups:        backup.Settings{Schedule: backup.DefaultSchedule, Keep: backup.DefaultKeep, RDBVersion: backup.DefaultRDBVersion},
+		Backups:        backup.Settings{Schedule: backup.DefaultSchedule, Keep: backup.DefaultKeep},
 		ProtectedMode:  true,
 		Timeout:        500 * time.Millisecond,
 		MaxClients:     10000,
@@ -286,6 +288,7 @@ func (c Config) Validate() error {
 		c.Users.Validate(),
 		c.Backups.Validate(),
 		c.validateClientTLS(),
+		admin.CheckParameters(c.GivenParameters(), c.Protections()),
 	)
 }
 
@@ -363,6 +366,9 @@ func (c Config) validateRing() error {
 	if c.W < 1 || c.W > c.N {
 		m.add("--w %d: a write waits for 1 to --n (%d) replicas", c.W, c.N)
 	}
+	if err := admin.CheckMinReplicas(c.RedisConfig, c.N); err != nil {
+		m.add("%v", err)
+	}
 	if !slices.Contains(ring.Placements, c.Placement) {
 		m.add("--placement %q: use one of %s", c.Placement, strings.Join(ring.Placements, ", "))
 	}
@@ -419,6 +425,16 @@ func (c Config) validateLimits() error {
 	return errors.Join(m...)
 }
 
+// Password returns requirepass, which --redis-config may give as well; "": none.
+func (c Config) Password() string {
+	for _, p := range slices.Backward(c.RedisConfig) {
+		if strings.EqualFold(p.Name, "requirepass") {
+			return p.Value
+		}
+	}
+	return c.RequirePass
+}
+
 // Secrets returns the cluster secrets: first the one that the node presents, then a second one
 // that it accepts during a rotation.
 func (c Config) Secrets() (all [][]byte) {
@@ -449,9 +465,19 @@ func (c Config) Parameters() []admin.Parameter {
 // GivenParameters returns the parameters of CONFIG that have a value only if the operator has given
 // one. Of two with the same name the later one holds.
 func (c Config) GivenParameters() []admin.Parameter {
+	all := c.givenLines()
+	if slices.ContainsFunc(all, isNamed(maxdata.MaxDataName)) {
+		return slices.DeleteFunc(all, isNamed(admin.MaxmemoryName))
+	}
+	return all
+}
+
+// givenLines is GivenParameters with any maxmemory that a max-data overrides.
+func (c Config) givenLines() []admin.Parameter {
 	flags := []admin.Parameter{
 		{Name: maxdata.PolicyName, Value: c.MaxMemoryPolicy},
 		{Name: maxdata.DatabasesName, Value: c.EvictDatabases},
+		{Name: admin.MaxmemoryName, Value: c.MaxMemory},
 		{Name: maxdata.MaxDataName, Value: c.MaxData},
 	}
 	return slices.Concat(c.RedisConfig, slices.DeleteFunc(flags, func(p admin.Parameter) bool { return p.Value == "" }))
@@ -460,9 +486,10 @@ func (c Config) GivenParameters() []admin.Parameter {
 // ChangedParameters returns the parameters of CONFIG that differ from those in last, grouped as
 // they have to be set: those for TLS together, because a certificate needs its key; those of the
 // cluster together, so that no new max-data evicts by an old policy; and every other one alone.
-// The parameters of last that could not be set count as changed.
+// The parameters of last that could not be set count as changed. A maxmemory that has only lost
+// its max-data does not: it may be a forgotten line, far below the size of the data.
 func (c Config) ChangedParameters(last Config, failed ...admin.Parameter) (groups [][]admin.Parameter) {
-	before := slices.DeleteFunc(append(last.Parameters(), last.GivenParameters()...), func(p admin.Parameter) bool {
+	before := slices.DeleteFunc(append(last.Parameters(), last.givenLines()...), func(p admin.Parameter) bool {
 		return slices.Contains(failed, p)
 	})
 	var forTLS, forCluster []admin.Parameter

@@ -103,6 +103,15 @@ func (c comparison) stateOfVersion(dot, winner vclock.Dot) string {
 	return versionSuperseded
 }
 
+// hasIncrementsAfter reports whether the key has increments that a version's writer had not seen. An increment has no
+// timestamp, so the version's is then not that of the key's last write.
+func (c comparison) hasIncrementsAfter(v *version.Version) bool {
+	return slices.ContainsFunc(c.merged.Contributions, func(t version.Contribution) bool {
+		hasSeen := func(s version.SeenContribution) bool { return s.Actor == t.Actor && s.Count >= t.Count }
+		return !slices.ContainsFunc(v.Seen, hasSeen)
+	})
+}
+
 // preview returns the best preview of a version: that of a current copy, whose value includes
 // all increments, and else the longest.
 func (c comparison) preview(dot vclock.Dot) (best prefix, ok bool) {

@@ -109,7 +109,8 @@ type page struct {
 type element struct {
 	Label   string
 	Strings []prefix
-	Omitted int // strings beyond maxElementStrings
+	Omitted int   // strings beyond maxElementStrings
+	TTL     int64 `json:",omitempty"` // of a hash's field, in ms; 0: it has no expiry of its own
 }
 
 func newElement(label string, all ...[]byte) element {
@@ -155,7 +156,7 @@ func pageOfCell(cell *version.Cell, q pageRequest, now int64) (_ page, ok bool) 
 			return pageOfMembers(view, membersFrom(view, q.Cursor.Index), q.Cursor), true
 		}
 		from, to := view.Kind.ElementPositions()
-		return pageOfFields(view, fieldsBetween(cell, laterPosition(from, q.Cursor), to), q.Cursor), true
+		return pageOfFields(view, fieldsBetween(cell, laterPosition(from, q.Cursor), to), q.Cursor, now), true
 	}
 	s, ok := cell.Winner(now)
 	if !q.Dot.IsZero() {
@@ -198,7 +199,7 @@ func (e *Explainer) largePage(q pageRequest, now int64) (p page, err error) {
 		}
 		return page{Type: typeNone}, nil
 	case view.Kind != version.SortedSet:
-		return pageOfFields(view.WithSource(snapshot), storedFields(snapshot, head, q.Cursor), q.Cursor), nil
+		return pageOfFields(view.WithSource(snapshot), storedFields(snapshot, head, q.Cursor), q.Cursor, now), nil
 	case q.Cursor.Index >= view.Len():
 		return pageOfMembers(view, slices.Values([]zset.Member(nil)), q.Cursor), nil
 	}
@@ -261,7 +262,7 @@ func pageOfMembers(view version.View, members iter.Seq[zset.Member], c cursor) p
 
 // pageOfFields returns a page of a hash, set, list or stream. Invisible fields count as read, so
 // a page may be empty without being the last.
-func pageOfFields(view version.View, fields iter.Seq[*version.Field], c cursor) page {
+func pageOfFields(view version.View, fields iter.Seq[*version.Field], c cursor, now int64) page {
 	p, read := page{Type: view.Kind.String(), Length: view.NumEntries(), From: c.Index}, 0
 	for f := range fields {
 		if read >= maxReadBytes || len(p.Elements) == maxPageElements {
@@ -274,7 +275,7 @@ func pageOfFields(view version.View, fields iter.Seq[*version.Field], c cursor) 
 		}
 		value, visible := view.ValueOf(f)
 		if visible {
-			p.Elements = append(p.Elements, elementOf(view, f, value))
+			p.Elements = append(p.Elements, elementOf(view, f, value, now))
 		}
 		read += version.FieldOverhead + len(f.Name) + len(value)
 	}
@@ -283,7 +284,7 @@ func pageOfFields(view version.View, fields iter.Seq[*version.Field], c cursor) 
 
 // elementOf returns the element that a visible field stands for. A type without a form of its own is
 // shown as it is stored, with the names and values of its fields.
-func elementOf(view version.View, f *version.Field, value []byte) element {
+func elementOf(view version.View, f *version.Field, value []byte, now int64) element {
 	name := f.Name[1:]
 	switch view.Kind {
 	case version.Set:
@@ -301,5 +302,9 @@ func elementOf(view version.View, f *version.Field, value []byte) element {
 			}
 		}
 	}
-	return newElement("", all...)
+	e := newElement("", all...)
+	if expiry := view.ExpiryOf(f); expiry > now {
+		e.TTL = expiry - now
+	}
+	return e
 }

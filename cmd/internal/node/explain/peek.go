@@ -121,7 +121,7 @@ func (e *Explainer) fetchPage(ctx context.Context, node string, q pageRequest) a
 		for _, s := range el.Strings {
 			all = append(all, proto.Map{"value", string(s.Bytes), "length", s.Length})
 		}
-		elements = append(elements, proto.Map{"label", el.Label, "strings", all, "omitted", el.Omitted})
+		elements = append(elements, proto.Map{"label", el.Label, "strings", all, "omitted", el.Omitted, "pttl", el.TTL})
 	}
 	return proto.Map{
 		"node", node, "in-hint", p.InHint, "type", p.Type, "length", p.Length, "from", p.From,
@@ -153,7 +153,7 @@ func (e *Explainer) describeVersions(c comparison, now int64) []any {
 		slices.Sort(clock)
 		all = append(all, proto.Map{
 			"dot", e.formatDot(v.Dot), "state", c.stateOfVersion(v.Dot, winner), "type", kind, "clock", clock,
-			"time", v.Time.Millis(), "value", string(value.Bytes), "length", value.Length,
+			"time", v.Time.Millis(), "value", string(value.Bytes), "length", value.Length, "incremented", v.Dot == winner && c.hasIncrementsAfter(&v),
 		})
 	}
 	return all

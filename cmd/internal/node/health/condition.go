@@ -61,6 +61,12 @@ const (
 // OK is the Condition.Status of a node that can serve every key.
 const OK = conditionOK
 
+// IsLoading reports whether a Condition.Status is that of a node that does not serve yet.
+func IsLoading(status string) bool { return status == conditionLoading }
+
+// IsEnding reports whether a Condition.Status is that of a node that stops or has failed. It hides all other conditions.
+func IsEnding(status string) bool { return status == conditionStopping || status == conditionFailed }
+
 // DiskFull is the Condition.Status of a node that stores only what frees space.
 const DiskFull = conditionFull
 
@@ -80,6 +86,7 @@ const diskHangs = 5 * time.Second
 // Phase records whether a node has begun to serve clients, and whether it is stopping.
 type Phase struct {
 	Serving, Stopping atomic.Bool
+	Preloading        atomic.Bool // the node waits until the founder has loaded Redis's files
 	askedIfReady      atomic.Pointer[time.Time]
 }
 
@@ -137,6 +144,8 @@ func (h *Checker) Condition() Condition {
 		return not(conditionLoading, h.Mesh.LoadingError().Error())
 	case !h.Phase.Serving.Load():
 		return not(conditionLoading, "the node has started and is about to take commands")
+	case h.Phase.Preloading.Load():
+		return not(conditionLoading, "the node waits until the cluster's founder has loaded its data")
 	case len(incompatible) > 0 && !h.Mesh.AnyPeerUp():
 		return not(conditionIncompatible, strings.Join(slices.Sorted(maps.Values(incompatible)), "; "))
 	case len(otherSecret) > 0 && !h.Mesh.AnyPeerUp():

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/acl/login"
@@ -45,18 +46,25 @@ func (no refusal) send(w http.ResponseWriter) {
 // access decides who may use a route. Each request is judged by the users of that moment.
 type access struct {
 	clients  *dispatch.Server
-	enforced bool // else everybody may use every route
+	enforced bool // --http-auth; else everybody may read the metrics and the probes
+}
+
+// requireIfEnforced is require for a route that is open by default.
+func (a access) requireIfEnforced(command string, next http.Handler) http.Handler {
+	if !a.enforced {
+		return next
+	}
+	return a.require(command, next)
 }
 
 // require serves only the requests of users that may run a command.
 func (a access) require(command string, next http.Handler) http.Handler {
-	if !a.enforced {
-		return next
-	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch user, no := a.identifyUser(r); {
 		case user == nil:
 			no.send(w)
+		case !a.enforced && user.NoPassword() && !isLoopback(r.RemoteAddr):
+			needsLogin.send(w) // the client ports may rely on certificates, which this port does not ask for
 		case a.mayRun(user, command):
 			next.ServeHTTP(w, r)
 		case user.Name() == acl.DefaultName && r.Header.Get("Authorization") == "":
@@ -82,7 +90,12 @@ func (a access) allows(r *http.Request, command string) bool {
 
 func (a access) mayRun(user *acl.User, command string) bool {
 	args := [][]byte{[]byte(command)}
-	return user.Check(a.clients.Table.FindInternal(args).Permission, args).Reason == acl.Allowed
+	return user.Unrestricted() || user.Check(a.clients.Table.FindInternal(args).Permission, args).Reason == acl.Allowed
+}
+
+func isLoopback(addr string) bool {
+	parsed, err := netip.ParseAddrPort(addr)
+	return err == nil && parsed.Addr().Unmap().IsLoopback()
 }
 
 // identifyUser logs a request in as the client ports would: by its password, else by its

@@ -8,10 +8,10 @@
 //	/debug/pprof/  Go's profiles
 //	/              the console, with all other paths: see package console
 //
-// With --http-auth, a request needs the permissions of a user (access.go). /health and /ready
-// answer everybody, but tell strangers only the status. conn.go bounds the connections, and lets
-// TLS and the plain text of probes share the port.
+// A profile needs the permissions of a user, and with --http-auth so do the metrics (access.go).
+// /health and /ready answer everybody, but then tell strangers only the status. conn.go bounds the
+// connections, and lets TLS and the plain text of probes share the port.
 //
-// Its own routes must never serve keys or the command line, or change anything: by default they
+// Its own routes must never serve keys or the command line, or change anything: by default most
 // have no authentication. Only the console shows keys, and it always checks who asks.
 package httpapi

@@ -35,8 +35,7 @@ type Node struct {
 	// Rollout takes the place of Health.Ready for /ready?rollout.
 	Rollout func(context.Context) (health.Condition, bool)
 	Metrics prometheus.Collector
-	// Clients is the server of the client ports. With Options.Auth, its users, protected mode and
-	// ACL LOG are this port's too.
+	// Clients is the server of the client ports. Its users, protected mode and ACL LOG are this port's too.
 	Clients *dispatch.Server
 	// Console serves all other paths, and decides by itself who may see them. nil: there is none.
 	Console http.Handler
@@ -64,7 +63,7 @@ func newRoutes(node Node, auth bool) http.Handler {
 
 	a := access{node.Clients, auth}
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", a.require(metricsCommand, limitScrapes(promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))))
+	mux.Handle("GET /metrics", a.requireIfEnforced(metricsCommand, limitScrapes(promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))))
 	mux.Handle("GET /debug/pprof/", a.require(profileCommand, limitProfiles(profiles)))
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, r *http.Request) {
 		c := node.Health.Condition()

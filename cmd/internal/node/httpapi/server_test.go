@@ -3,11 +3,13 @@ package httpapi
 import (
 	"bufio"
 	"context"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +20,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
+	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/acl/login"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 )
 
@@ -45,6 +51,35 @@ func (f *fixture) Collect(chan<- prometheus.Metric) {
 
 const fixtureConns = 16
 
+// asDefault is the header that logs in as default, with the fixture's password.
+var asDefault = "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("default:secret")) + "\r\n"
+
+// newClients returns a server of the client ports that is not in protected mode.
+func newClients(users *acl.Users) *dispatch.Server {
+	s := &dispatch.Server{CurrentSettings: new(atomic.Pointer[dispatch.Settings])}
+	s.CurrentSettings.Store(&dispatch.Settings{Unprotected: true})
+	s.Logins = login.New(login.Options{
+		Users:       func() (*acl.Users, login.State) { return users, login.Current },
+		RequirePass: func() string { return "" }, LogDenial: func(stats.Denial) {},
+	})
+	return s
+}
+
+func TestProfilesWithoutPasswordStayOnTheMachine(t *testing.T) {
+	t.Parallel()
+	profiles := access{clients: newClients(acl.Initial())}.require(profileCommand, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	for from, want := range map[string]int{"127.0.0.1:5000": http.StatusOK, "10.0.0.2:5000": http.StatusUnauthorized} {
+		client, server := net.Pipe()
+		r := httptest.NewRequestWithContext(context.WithValue(t.Context(), connKey{}, &conn{Conn: server}), http.MethodGet, "/debug/pprof/", nil)
+		r.RemoteAddr = from
+		w := httptest.NewRecorder()
+		if profiles.ServeHTTP(w, r); w.Code != want {
+			t.Errorf("%s gets %d, want %d", from, w.Code, want)
+		}
+		client.Close()
+	}
+}
+
 // withFixture runs a test in virtual time.
 func withFixture(t *testing.T, test func(*testing.T, *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
@@ -59,7 +94,9 @@ func withFixture(t *testing.T, test func(*testing.T, *fixture)) {
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		served := make(chan error)
-		go func() { served <- f.Serve(ctx, ln, Node{Health: f, Metrics: f}) }()
+		go func() {
+			served <- f.Serve(ctx, ln, Node{Health: f, Metrics: f, Clients: newClients(acl.Initial().WithRequirePass("secret"))})
+		}()
 		test(t, f)
 		stop()
 		if err := <-served; err != nil {
@@ -105,11 +142,12 @@ func TestRequests(t *testing.T) {
 			{"/health", "", http.StatusOK},
 			{"/ready", "", http.StatusOK},
 			{"/metrics", "Accept-Encoding: gzip\r\n", http.StatusOK},
-			{"/debug/pprof/", "", http.StatusOK},
-			{"/debug/pprof/heap", "", http.StatusOK},
-			{"/debug/pprof/cmdline", "", http.StatusNotFound},
-			{"/debug/pprof/profile?seconds=601", "", http.StatusBadRequest},
-			{"/debug/pprof/trace?seconds=NaN", "", http.StatusBadRequest},
+			{"/debug/pprof/heap", "", http.StatusUnauthorized},
+			{"/debug/pprof/", asDefault, http.StatusOK},
+			{"/debug/pprof/heap", asDefault, http.StatusOK},
+			{"/debug/pprof/cmdline", asDefault, http.StatusNotFound},
+			{"/debug/pprof/profile?seconds=601", asDefault, http.StatusBadRequest},
+			{"/debug/pprof/trace?seconds=NaN", asDefault, http.StatusBadRequest},
 			{"/ready", "Content-Length: 9999999999\r\n", http.StatusRequestEntityTooLarge},
 			{"/ready", "Transfer-Encoding: chunked\r\n", http.StatusRequestEntityTooLarge},
 			{"/ready", "Cookie: " + strings.Repeat("x", 2*maxHeaderBytes) + "\r\n", http.StatusRequestHeaderFieldsTooLarge},
@@ -192,7 +230,7 @@ func TestLongProfiles(t *testing.T) {
 		for range maxProfiles {
 			c := f.dial()
 			profiles.Go(func() {
-				if got := get(c, "/debug/pprof/mutex?seconds=120", ""); got != http.StatusOK {
+				if got := get(c, "/debug/pprof/mutex?seconds=120", asDefault); got != http.StatusOK {
 					t.Errorf("a profile got %d", got)
 				}
 			})
@@ -201,7 +239,7 @@ func TestLongProfiles(t *testing.T) {
 		for range 3 * fixtureConns {
 			f.dial()
 		}
-		if got := get(f.dial(), "/debug/pprof/heap", ""); got != http.StatusTooManyRequests {
+		if got := get(f.dial(), "/debug/pprof/heap", asDefault); got != http.StatusTooManyRequests {
 			t.Errorf("one more profile got %d", got)
 		}
 		profiles.Wait()

@@ -37,6 +37,10 @@ func New(o Options) *Manager { return &Manager{opt: o} }
 // initTimeout bounds how long a client waits for a cluster to be founded.
 const initTimeout = 12 * time.Second
 
+// firstMembersTimeout is how much of that it waits for the other first members, which learn of the cluster
+// when they next ask their seeds.
+const firstMembersTimeout = 5 * time.Second
+
 // Init founds the cluster, unless it exists already, and returns a description of it.
 func (m *Manager) Init(ctx context.Context) (any, error) {
 	there := m.opt.Mesh.View().Ring != nil
@@ -48,15 +52,16 @@ func (m *Manager) Init(ctx context.Context) (any, error) {
 		return nil, dispatch.Refusal{Err: err}
 	}
 	v := m.opt.Mesh.View()
-	names := v.Ring.Names()
-	if there || len(names) > 1 {
-		return fmt.Sprintf("the cluster %016x is there: %s", v.History.Cluster(), strings.Join(names, ", ")), nil
+	names := strings.Join(v.Ring.Names(), ", ")
+	if there || !m.opt.Mesh.Gossip.HasFounded() {
+		return fmt.Sprintf("the cluster %016x is there: %s", v.History.Cluster(), names), nil
 	}
+	m.opt.Mesh.AwaitPeers(ctx, firstMembersTimeout) // until then, requests find no quorum
 	more := ""
-	if len(m.opt.Join) > 1 {
-		more = "; the other nodes join by themselves now"
+	if len(m.opt.Join) > len(v.Ring.Members()) {
+		more = "; any other nodes join by themselves"
 	}
-	return fmt.Sprintf("the cluster %016x is founded by %s, with %s%s", v.History.Cluster(), names[0], v.Ring.Config().Flags(), more), nil
+	return fmt.Sprintf("the cluster %016x is founded by %s, with %s%s", v.History.Cluster(), names, v.Ring.Config().Flags(), more), nil
 }
 
 // Change carries out an operator's membership change.

@@ -42,24 +42,16 @@ func (m *Collector) collectShortage(out chan<- prometheus.Metric, clusterID stri
 	out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(count), clusterID, names)
 }
 
-// collectSiblings sends one series, for the key with the most siblings.
+// collectSiblings sends one series, for the key with the most siblings. A key's name may be a secret, so
+// metrics that anybody may read give only its slot.
 func (m *Collector) collectSiblings(out chan<- prometheus.Metric, clusterID string) {
 	count, key := 0, ""
 	if keys := m.Status.Replica.Siblings().Keys(); len(keys) > 0 {
-		count, key = keys[0].Siblings, status.DescribeKey(keys[0], m.mayNameKeys())
+		count, key = keys[0].Siblings, status.DescribeKey(keys[0], m.NeedsLogin)
 	}
 	desc := prometheus.NewDesc("dynaring_most_siblings", "Siblings of the key that is nearest to --max-siblings, from a quarter of that on.",
 		[]string{"cluster_id", "key"}, nil)
 	out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(count), clusterID, key)
-}
-
-// mayNameKeys reports whether the metrics need a login, or the keys need none. A key's name may be a secret.
-func (m *Collector) mayNameKeys() bool {
-	if m.NeedsLogin || m.Status.Logins == nil {
-		return m.NeedsLogin
-	}
-	anybody, admitted := m.Status.Logins.Anonymous()
-	return admitted && anybody.User.MayReadAllKeys()
 }
 
 // collectWarnings sends conditions that depend on the node's settings, so that an alert rule needs

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,7 +29,7 @@ import (
 //
 //   - Every slot has one master, and CLUSTER SLOTS lists them in order.
 //   - An address has one ID, is in one shard, and never changes its role.
-//   - CLUSTER SLOTS, SHARDS and NODES agree, at all nodes that see the same failures.
+//   - CLUSTER SLOTS, SHARDS and NODES agree, at all nodes that see the same failures. Only NODES lists the shard of a dead master without slots.
 //   - Each port says the same of itself in ROLE, INFO and CLUSTER MYID.
 //   - While all members lead slots, all shards have equally many replicas: on other nodes if there are zones, else on the master's.
 //   - connected_slaves is what WAIT answers.
@@ -173,8 +174,10 @@ func (c fixedCluster) Quorum() (n, r, w int)      { return 3, 2, 2 }
 func (p port) do(line string) any {
 	args := bytes.Fields([]byte(line))
 	i := slices.IndexFunc(p.commands, func(c dispatch.Command) bool { return c.Name == string(args[0]) })
+	settings := new(atomic.Pointer[dispatch.Settings])
+	settings.Store(&dispatch.Settings{})
 	return p.commands[i].Run(&dispatch.Caller{
-		Server:  &dispatch.Server{Cluster: fixedCluster{table: p.table}, Now: time.Now},
+		Server:  &dispatch.Server{Cluster: fixedCluster{table: p.table}, Now: time.Now, CurrentSettings: settings},
 		Session: &session.Session{Client: &session.Client{View: topology.ClusterView, ReplicaPort: p.number}},
 	}, args)
 }
@@ -185,8 +188,14 @@ func (p port) check() shards {
 	if myself != p.table.Own(p.number).Addr() || shown[myself].id != p.do("cluster|myid") {
 		p.Fatalf("%s takes itself for %q", p.table.Own(p.number).Addr(), myself)
 	}
-	if got := p.byShards(); !maps.Equal(got, shown) {
-		p.Fatalf("SHARDS has %v, and NODES %v", got, shown)
+	live := maps.Clone(shown)
+	for _, n := range p.table.Nodes {
+		if !n.Up && shown[n.Addr()].slots == "" {
+			maps.DeleteFunc(live, func(_ string, s shownNode) bool { return s.master == n.Addr() })
+		}
+	}
+	if got := p.byShards(); !maps.Equal(got, live) {
+		p.Fatalf("SHARDS has %v, and NODES %v", got, live)
 	}
 	serving := maps.Clone(shown)
 	maps.DeleteFunc(serving, func(_ string, n shownNode) bool { return shown[n.master].slots == "" })

@@ -38,6 +38,7 @@ func (r *Reporter) Cluster(ctx context.Context, user *acl.User) (any, error) {
 		Backup: backups.Summary(), BackupProblems: backups.Problems(), Sites: r.describeSites(v, everyone),
 		Stalls: stallsOf(everyone), Newcomers: newcomersOf(everyone), BlockedUDP: blockedUDP(everyone), NoPassword: lackingPassword(everyone),
 		Siblings: siblingsOf(everyone, user), Upgrade: upgrade.DescribeProgress(v, r.Mesh.Self), CutLinks: cutLinks(found),
+		MissingSafeguards: missingSafeguards(found, everyone), OldDumps: oldDumps(everyone),
 	}
 	if cfg.Placement != ring.PlacementEqual {
 		s.Tokens = cfg.Tokens
@@ -53,7 +54,7 @@ func (r *Reporter) Cluster(ctx context.Context, user *acl.User) (any, error) {
 	}
 	s.Untagged, _ = UntaggedQueues(everyone, user)
 	s.Unscannable = r.describeUnscannable(v.Ring, s.Members)
-	return s.Reply(), nil
+	return RedactKeyNames(s.Reply(), user), nil
 }
 
 // describeUnscannable counts as a backup does, so that both name the same slots.

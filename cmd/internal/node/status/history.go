@@ -81,7 +81,7 @@ func eventDetail(e *ring.Event) string {
 	return ""
 }
 
-var stepNames = map[ring.Step]string{ring.Closed: "closed", ring.Drained: "drained", ring.Fetched: "fetched", ring.Copied: "copied", ring.Sealed: "sealed"}
+var stepNames = map[ring.Step]string{ring.Closed: "closed", ring.Drained: "drained", ring.Fetched: "fetched", ring.Copied: "copied", ring.Sealed: "sealed", ring.Admitted: "admitted"}
 
 // describeSiteEvent returns the site that an event is about, and its details. began is the event that it
 // continues, if any.

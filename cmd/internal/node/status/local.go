@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/acl/userfile"
 	"github.com/dynaring/dynaring/resp/acl/users"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/script/untagged"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/clustertime/clocksync"
@@ -41,15 +42,18 @@ type Reporter struct {
 	ClientCerts *certs.Reloader // nil: no port speaks TLS to clients
 	Clock       *clocksync.Syncer
 	Users       *users.Table
-	UserFile    func() userfile.Problem
+	UserFile    *userfile.Loader
 	Logins      *login.Authenticator    // nil: there is none yet
 	Untagged    func() []untagged.Queue // nil: there is no server yet
+	Server      *dispatch.Server        // nil: there is none yet
 	Backups     *backup.Scheduler
 	Bound       *usage.Meter
 	Now         func() time.Time
 	R, W        int // this node's quorums
 	AddrMode    string
 	Databases   int
+	Durability  storage.Durability
+	NoDebug     bool
 	ToDo        ToDo
 }
 
@@ -84,7 +88,7 @@ func (r *Reporter) Local() Record {
 	if v.Ring == nil {
 		return s
 	}
-	s.UsersVersion, s.UsersUnsettled = r.Users.Version(), !r.Users.Register.Settled()
+	s.UsersVersion, s.UsersUnsettled = r.Users.Version(), !r.Users.Register.Settled() || r.UserFile.IsUnsettled()
 	s.UsersStale = s.UsersVersion > 0 && !r.Users.Register.Copy().Surveyed
 	if r.Logins != nil && r.Logins.Refresh().State.Learnt() {
 		_, admitted := r.Logins.Anonymous()
@@ -93,9 +97,10 @@ func (r *Reporter) Local() Record {
 	if r.Untagged != nil {
 		s.Untagged = r.Untagged()
 	}
+	s.Safeguards, s.OldDump = r.safeguards(), r.Backups.OldDump()
 	s.Unheard, s.SendsBeacons, s.Newcomers = r.Mesh.Gossip.Unheard(), true, r.Mesh.Gossip.Newcomers()
 	s.IgnoredWeight, s.IgnoredZone = r.Mesh.Gossip.IgnoredFlags()
-	file := r.UserFile()
+	file := r.UserFile.Problem()
 	s.UsersFile, s.UsersFileDue = string(file), file == userfile.Due
 	for _, m := range v.Ring.Members() {
 		if m.Name != r.Mesh.Self {

@@ -94,6 +94,12 @@ type Record struct {
 	AddrMode  string `json:",omitempty"`
 	Databases int    `json:",omitempty"`
 
+	// Safeguards is nil from releases before 0.15.0.
+	Safeguards *Safeguards `json:",omitempty"`
+
+	// OldDump is the dump.rdb that Redis has left, if the node does not renew it.
+	OldDump string `json:",omitempty"`
+
 	// IgnoredWeight and IgnoredZone are the node's --weight and --zone, if they have never been in force.
 	IgnoredWeight int    `json:",omitempty"`
 	IgnoredZone   string `json:",omitempty"`

@@ -103,6 +103,9 @@ func (s *Record) unsettledReasons() []string {
 	if s.Condition == health.Ejected || s.Condition == health.Stalled {
 		out = append(out, s.Reason)
 	}
+	if health.IsLoading(s.Condition) {
+		say("is loading")
+	}
 	for _, h := range s.Hints {
 		if h.Cells > 0 {
 			say("keeps %s for %s (%d bytes)", report.Plural(int(h.Cells), "cell"), h.Owner, h.Bytes)

@@ -52,8 +52,11 @@ func (r *Reporter) tasks(s *Record) []string {
 	if s.DiskFree < s.DiskSize/5 && s.DiskFree < s.Stored { // as the alert DynaringDiskLow
 		tasks = append(tasks, string(report.DiskLow))
 	}
-	if r.Logins != nil && r.Logins.KeepsRevokedPassword() {
-		tasks = append(tasks, string(report.RevokedPassword))
+	if r.UserFile != nil && r.UserFile.PasswordIsIgnored() {
+		tasks = append(tasks, string(report.IgnoredPassword))
+	}
+	if r.Server != nil && r.Mesh.View().Ring != nil && r.Server.LacksReplicas() {
+		tasks = append(tasks, string(report.NoReplicas))
 	}
 	if r.R == 1 && r.W == 1 {
 		tasks = append(tasks, string(report.QuorumOfOne))

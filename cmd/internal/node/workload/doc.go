@@ -1,4 +1,4 @@
-// Package workload reports what clients do to the whole cluster: the replies of DCLUSTER TRAFFIC,
+// Package workload reports what clients do to the cluster, or to this site of it: the replies of DCLUSTER TRAFFIC,
 // HOTKEYS, BIGKEYS and SLOWLOG, and the frequencies of OBJECT FREQ. It asks all members for their
 // own measurements, and merges the answers.
 //

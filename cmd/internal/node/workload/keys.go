@@ -71,7 +71,7 @@ type frequencies struct {
 	taken time.Time
 }
 
-// KeyRate returns how often a key is used in the whole cluster, per second; 0 unless it is hot.
+// KeyRate returns how often a key is used in the site, per second; 0 unless it is hot.
 func (s *Surveyor) KeyRate(ctx context.Context, db uint8, key []byte) (float64, error) {
 	c := &s.frequencies
 	if f := c.latest.Load(); f == nil || time.Since(f.taken) >= frequenciesFor {

@@ -32,6 +32,8 @@ type Options struct {
 	BigKeys *bigkeys.Tracker
 	// Server returns the RESP server, which is made later because its commands need the Surveyor.
 	Server func() *dispatch.Server
+	// Restarted says that the node has run on its data directory before.
+	Restarted bool
 }
 
 // Surveyor asks the members about their workload, and answers their requests. Its methods may be
@@ -76,7 +78,7 @@ type answer[T any] struct {
 	value T
 }
 
-// survey asks all members at once. It returns their answers in the order of their names, and the
+// survey asks all members of the site at once. It returns their answers in the order of their names, and the
 // names of the others. Members that are known to be down are not waited for.
 func survey[T any](ctx context.Context, s *Surveyor, t topic) (answers []answer[T], unanswered []string, err error) {
 	m := s.opts.Mesh

@@ -35,6 +35,7 @@ type NodeTraffic struct {
 	Name             string
 	Started          int64 // Unix ms; the counts of different starts are unrelated
 	Uptime           int64 // ms
+	Restarted        bool  `json:",omitempty"` // it has run on its data directory before
 	Commands, Errors int64
 	// Buckets count commands by latency, and end with one beyond the last bound. They leave out
 	// stats.KindOther: WAIT or SAVE take long by design, and PING says nothing about the data.
@@ -50,7 +51,7 @@ func (s *Surveyor) localTraffic() NodeTraffic {
 		}
 	}
 	t := NodeTraffic{
-		Name: s.opts.Mesh.Self, Started: s.started.UnixMilli(), Uptime: time.Since(s.started).Milliseconds(),
+		Name: s.opts.Mesh.Self, Started: s.started.UnixMilli(), Uptime: time.Since(s.started).Milliseconds(), Restarted: s.opts.Restarted,
 		Commands: latency.Total() + counted.Latency[stats.KindOther].Snapshot().Total(), Errors: counted.Errors.Load(),
 	}
 	below := int64(0)
@@ -77,6 +78,7 @@ func (s *Surveyor) Traffic(ctx context.Context) (any, error) {
 		}
 		nodes = append(nodes, proto.Map{
 			"name", a.node, "started", t.Started, "uptime", t.Uptime, "commands", t.Commands, "errors", t.Errors, "buckets", buckets,
+			"restarted", t.Restarted,
 		})
 	}
 	for i := range numBounds {

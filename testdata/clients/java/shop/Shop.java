@@ -45,7 +45,7 @@ public class Shop {
             throw new IllegalStateException(item + " is locked");
         }
         try {
-            database.put(item, "sold");
+            database.put(item, "sold"); // both writes are idempotent
             redis.opsForSet().add(orders, order);
         } finally {
             lock.unlock();

@@ -27,6 +27,8 @@ type Batch struct {
 	Keys map[Key]bool
 	// All, unless it is empty, says why any key may have changed. Keys is then empty.
 	All string
+	// Flushed says that a master has run FLUSHALL. One of a cluster may have only a few of the keys.
+	Flushed bool
 }
 
 func (b *Batch) add(key Key) {

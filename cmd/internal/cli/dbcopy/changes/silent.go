@@ -26,6 +26,7 @@ var (
 // calls is how often a server has run the silent commands.
 type calls struct {
 	database, group, stream, keyDB int64
+	flushAll                       int64 // these count for database too
 	configSet                      int64 // before Redis 7 it is not told from CONFIG GET, and stays 0
 	info                           int64 // grows with each of our looks, unless the counts were reset
 }
@@ -45,6 +46,9 @@ func countCalls(stats endpoint.Info) (c calls) {
 		container, _, _ := strings.Cut(name, "|")
 		text, _, _ := strings.Cut(strings.TrimPrefix(value, "calls="), ",")
 		n, _ := strconv.ParseInt(text, 10, 64)
+		if name == "flushall" {
+			c.flushAll = n
+		}
 		switch {
 		case slices.Contains(databaseCommands, name):
 			c.database += n

@@ -25,6 +25,7 @@ type Watcher struct {
 	masters []*master
 	changed set
 	streams streams
+	flushed bool // since the last Take
 }
 
 // master is what is watched at one shard.
@@ -138,6 +139,7 @@ func (w *Watcher) Sync(ctx context.Context) error {
 		} else if !m.tracking && now.configSet != m.calls.configSet {
 			w.changed.addAll("the source has run CONFIG SET, which may have turned its keyspace events off for a moment")
 		}
+		w.flushed = w.flushed || now.flushAll > m.calls.flushAll
 		groupsUsed = groupsUsed || now.group != m.calls.group
 		streamsUsed = streamsUsed || now.stream != m.calls.stream
 		*m.calls = now
@@ -168,6 +170,7 @@ func (m *master) checkSubscription(ctx context.Context) error {
 // Take returns the changes since the last call.
 func (w *Watcher) Take() Batch {
 	batch := w.changed.take()
+	batch.Flushed, w.flushed = w.flushed, false
 	if batch.All != "" { // the pass over all keys finds the streams again
 		w.streams = streams{copied: make(map[Key]streamState)}
 	}

@@ -41,8 +41,10 @@ type Holder struct {
 	SourceIDs []string `json:"source_ids"`
 	Renewed   int64    `json:"renewed"` // Unix nanoseconds, so that each renewal changes the value
 	Released  bool     `json:"released,omitempty"`
-	// CaughtUp means that a run has ended with both equal, so the target may be in use by now.
+	// CaughtUp means that both are equal. If the run has ended so, the target may be in use by now.
 	CaughtUp bool `json:"caught_up,omitempty"`
+	// WasEqual means that some run has said so, whatever has happened since.
+	WasEqual bool `json:"was_equal,omitempty"`
 	// Processes are those of the source whose data the target has.
 	Processes []endpoint.Process `json:"processes,omitempty"`
 	// Databases are those that the run writes to. No later run may take others for a copy.
@@ -56,17 +58,18 @@ type Lease struct {
 
 	target    endpoint.Endpoint
 	databases loader.Databases
+	status    *Status
 	found     Holder // by OpenLease
+	wasEqual  bool   // in an earlier run; it does not change after Acquire
 
 	mu        sync.Mutex
 	source    endpoint.Endpoint
-	caughtUp  bool
 	processes []endpoint.Process // replaced, never changed in place
 }
 
 // OpenLease reads the target's lease without taking it.
 func OpenLease(ctx context.Context, j *Job) (*Lease, error) {
-	l := &Lease{Run: rand.Text(), target: j.To, source: j.From, databases: j.Databases}
+	l := &Lease{Run: rand.Text(), target: j.To, source: j.From, databases: j.Databases, status: j.Status}
 	if !j.To.Cluster {
 		l.DB = bookkeepingDB
 	}
@@ -75,7 +78,7 @@ func OpenLease(ctx context.Context, j *Job) (*Lease, error) {
 		l.DB = 0
 		err = l.readPrevious(ctx)
 	}
-	l.processes = l.found.Processes
+	l.processes, l.wasEqual = l.found.Processes, l.found.WasEqual
 	return l, err
 }
 
@@ -110,14 +113,20 @@ func (l *Lease) Acquire(ctx context.Context) error {
 			return err
 		}
 	}
-	return l.store(ctx, false, func(h Holder) bool { return h.Run == l.found.Run && h.Renewed == l.found.Renewed })
+	held := Holder{CaughtUp: l.found.CaughtUp} // a run that is killed now must not erase that
+	return l.store(ctx, held, func(h Holder) bool { return h.Run == l.found.Run && h.Renewed == l.found.Renewed })
 }
 
 // Renew extends the lease, and stores it again if the target has been flushed.
-func (l *Lease) Renew(ctx context.Context) error { return l.store(ctx, false, l.isOursOrFree) }
+func (l *Lease) Renew(ctx context.Context) error { return l.store(ctx, l.running(), l.isOursOrFree) }
 
-// Release lets the next run resume at once.
-func (l *Lease) Release(ctx context.Context) error { return l.store(ctx, true, l.isOursOrFree) }
+// Release lets the next run resume at once, unless this one has caught up.
+func (l *Lease) Release(ctx context.Context, caughtUp bool) error {
+	return l.store(ctx, Holder{Released: true, CaughtUp: caughtUp}, l.isOursOrFree)
+}
+
+// running returns the state of a run that goes on. It is the last word of one that is killed.
+func (l *Lease) running() Holder { return Holder{CaughtUp: l.status.State().IsEqual(time.Now())} }
 
 func (l *Lease) isOursOrFree(h Holder) bool { return h.Run == l.Run || h.Run == "" }
 
@@ -128,51 +137,37 @@ func (l *Lease) SetSource(from endpoint.Endpoint) {
 	l.source = from
 }
 
-// SetCaughtUp records that the application may be switched to the target.
-func (l *Lease) SetCaughtUp() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.caughtUp = true
-}
-
-// CheckErasable fails if the target may have writes of its own, which a flush or a pass over all
-// keys would undo.
-func (l *Lease) CheckErasable() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.caughtUp {
-		return nil
-	}
-	return errors.New("an earlier run has caught up, so the target may be in use, and going on would erase " +
-		"what was written there since: add --replace if nothing in it is needed")
-}
+// WasEqual reports whether this run, or an earlier one that it resumes, has said EQUAL.
+func (l *Lease) WasEqual() bool { return l.wasEqual || l.status.State().saidEqual }
 
 // Keep renews the lease until ctx ends or another run has it. An unreachable target is no error.
 func (l *Lease) Keep(ctx context.Context) error {
 	client := l.target.Open(l.DB)
 	defer client.Close()
 	for wakeup.Sleep(ctx, renewalInterval) == nil {
-		if err := l.compareAndSet(ctx, client, false, l.isOursOrFree); errors.Is(err, ErrOtherRun) {
+		if err := l.compareAndSet(ctx, client, l.running(), l.isOursOrFree); errors.Is(err, ErrOtherRun) {
 			return errors.New("another dynaring copy --follow has taken over this target")
 		}
 	}
 	return nil
 }
 
-func (l *Lease) store(ctx context.Context, released bool, mayReplace func(Holder) bool) error {
+func (l *Lease) store(ctx context.Context, next Holder, mayReplace func(Holder) bool) error {
 	client := l.target.Open(l.DB)
 	defer client.Close()
 	for {
-		if err := l.compareAndSet(ctx, client, released, mayReplace); !errors.Is(err, redis.TxFailedErr) {
+		if err := l.compareAndSet(ctx, client, next, mayReplace); !errors.Is(err, redis.TxFailedErr) {
 			return err
 		}
 	}
 }
 
-func (l *Lease) compareAndSet(ctx context.Context, client redis.UniversalClient, released bool, mayReplace func(Holder) bool) error {
+// compareAndSet stores next, of which the caller sets only Released and CaughtUp.
+func (l *Lease) compareAndSet(ctx context.Context, client redis.UniversalClient, next Holder, mayReplace func(Holder) bool) error {
 	l.mu.Lock()
-	next := Holder{l.Run, l.source.Addr(), l.source.IDs, time.Now().UnixNano(), released, l.caughtUp, l.processes, l.databases}
+	next.Source, next.SourceIDs, next.Processes = l.source.Addr(), l.source.IDs, l.processes
 	l.mu.Unlock()
+	next.Run, next.Renewed, next.Databases, next.WasEqual = l.Run, time.Now().UnixNano(), l.databases, l.WasEqual()
 	value, err := json.Marshal(next)
 	if err != nil {
 		return err

@@ -48,9 +48,9 @@ func (l *Lease) AdmitProcesses(processes []endpoint.Process) {
 	}
 }
 
-// ForgetProcesses accepts the restarts up to now, but no later one.
-func (l *Lease) ForgetProcesses() {
+// ForgetEarlierRuns accepts the restarts and flushes of the source up to now, but no later one.
+func (l *Lease) ForgetEarlierRuns() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.processes = nil
+	l.processes, l.wasEqual = nil, false
 }

@@ -53,6 +53,7 @@ type State struct {
 	Objection   string    // what the last confirmation has found against equality
 	confirmedAt time.Time // when it began
 	stoppedAt   time.Time // when the user asked the run to end
+	saidEqual   bool      // the user has been told to switch
 }
 
 // Copied returns how many keys the last pass has copied.
@@ -287,6 +288,7 @@ func (s *Status) Show(ctx context.Context) {
 		}
 		switch equal := state.IsEqual(now); {
 		case equal && !wasEqual:
+			s.update(func(state *State) { state.saidEqual = true })
 			s.Notef("%s source and target are EQUAL: if the writers are stopped, press Ctrl-C and switch", now.Format(time.TimeOnly))
 		case wasEqual && !equal:
 			s.Notef("%s the target is BEHIND again: %s", now.Format(time.TimeOnly), state.Describe(now))

@@ -33,6 +33,7 @@ type Reader struct {
 	chosen    loader.Databases
 	databases []int // those of them that the server has, in ascending order
 	conn      *endpoint.Connection
+	hasDDump  bool
 
 	upstream endpoint.Upstream
 	replica  bool     // one of the servers is
@@ -46,6 +47,7 @@ func openReader(ctx context.Context, e endpoint.Endpoint, s side, chosen loader.
 	if r.conn, err = e.Connect(ctx); err != nil {
 		return nil, err
 	}
+	r.hasDDump = e.Product == endpoint.Dynaring && loader.HasDDump(ctx, r.conn.Keys)
 	if r.databases, err = r.conn.ListDatabases(ctx, chosen); err == nil {
 		r.servers, err = r.describeServers(ctx)
 	}
@@ -63,6 +65,9 @@ func (r *Reader) close() {
 	r.conn.Close()
 	r.upstream.Close()
 }
+
+// ShowsSiblings reports whether the keys that are read have their siblings.
+func (r *Reader) ShowsSiblings() bool { return r.hasDDump }
 
 // Databases returns the chosen databases that the server has. The others count as empty.
 func (r *Reader) Databases() []int { return r.databases }

@@ -23,7 +23,7 @@ const maxDumpBytes = 8 << 20
 type State struct {
 	Name    string
 	Exists  bool
-	Payload []byte // as of DUMP; nil if the key has to be read in pieces
+	Payload []byte // as of DUMP or DDUMP; nil if the key has to be read in pieces
 	Expiry  int64  // Unix ms; 0: none
 	Err     error  // the server refuses to show this key
 }
@@ -137,7 +137,8 @@ func (r *Reader) dump(ctx context.Context, states []State, sizes []int64) error 
 	values, expiries := make([]*redis.StringCmd, len(states)), make([]*redis.Cmd, len(states))
 	for i, s := range states {
 		if sizes[i] <= maxDumpBytes {
-			values[i] = pipe.Dump(ctx, s.Name)
+			values[i] = redis.NewStringCmd(ctx, loader.DumpCommand(r.hasDDump), s.Name)
+			_ = pipe.Process(ctx, values[i]) // the command keeps its own error
 		}
 		expiries[i] = pipe.Do(ctx, expiryCommand, s.Name)
 	}
@@ -178,7 +179,7 @@ func (r *Reader) ReadPieces(ctx context.Context, db int, name string) iter.Seq2[
 	if err := r.conn.Select(ctx, db); err != nil {
 		return func(yield func(rdb.Value, error) bool) { yield(rdb.Value{}, err) }
 	}
-	pieces := loader.ReadPieces(ctx, r.conn.Keys, []byte(name))
+	pieces := loader.ReadPieces(ctx, r.conn.Keys, []byte(name), r.hasDDump)
 	if r.Endpoint.Product == endpoint.KeyDB {
 		return r.refuseExpiringPieces(ctx, name, pieces)
 	}

@@ -94,9 +94,6 @@ func (c *copier) runSession(ctx context.Context) (err error) {
 		if err := c.job.Lease.AdmitSource(ctx, c.source, c.job.Resumed); err != nil {
 			return err
 		}
-		if err := c.job.Lease.CheckErasable(); err != nil {
-			return err
-		}
 		return s.follow(ctx, c.prepareTarget)
 	}
 	return s.follow(ctx, nil)
@@ -113,6 +110,9 @@ func (c *copier) prepareTarget(ctx context.Context) error {
 	if c.job.Resumed {
 		// The source may have restarted just before it was asked for the snapshot.
 		if err := c.job.Lease.AdmitSource(ctx, source, true); err != nil {
+			return err
+		}
+		if err := c.job.CheckLostKeys(ctx, source); err != nil {
 			return err
 		}
 		if _, err := eraseTarget(ctx, c.job, c.job.Databases); err != nil {

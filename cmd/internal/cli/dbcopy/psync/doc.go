@@ -11,5 +11,6 @@
 //
 // A source that is a replica counts as caught up with only at the offset of its master.
 //
-// It must never skip a write silently, count for the source's WAIT, or offer itself to a Sentinel.
+// It must never skip a write silently, count for the source's WAIT or min-replicas-to-write, or offer
+// itself to a Sentinel.
 package psync

@@ -58,5 +58,5 @@ func (f keyFinder) askForKeys(ctx context.Context, c command) (keys [][]byte, er
 
 // isServerWide reports whether a command changes something else than single keys.
 func isServerWide(c command) bool {
-	return slices.Contains([]string{"flushall", "flushdb", "swapdb", "function", "script"}, c.name)
+	return slices.Contains([]string{"flushall", "flushdb", "sflush", "swapdb", "cluster", "trimslots", "function", "script"}, c.name)
 }

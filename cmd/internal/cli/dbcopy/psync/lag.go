@@ -31,17 +31,17 @@ type lagTracker struct {
 	answered time.Time
 }
 
-// watch takes samples until ctx ends or the master's slots change.
+// watch takes samples until ctx ends, the master's slots change, or it can no longer be followed.
 func (t *lagTracker) watch(ctx context.Context, m *master) error {
 	for {
 		s, err := m.takeSample(ctx)
-		switch {
+		switch _, unavailable := errors.AsType[UnavailableError](err); {
 		case err == nil:
 			t.add(s)
 			m.status.SetStale("")
 		case endpoint.IsStale(err):
 			m.status.SetStale(err.Error())
-		case errors.Is(err, errSlotsMoved), endpoint.IsForbidden(err):
+		case unavailable, errors.Is(err, errSlotsMoved), endpoint.IsForbidden(err):
 			return err
 		}
 		if err := wakeup.Sleep(ctx, sampleInterval); err != nil {

@@ -1,6 +1,7 @@
 package psync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,7 +35,6 @@ type master struct {
 	lease  *job.Lease // nil unless the job follows
 
 	upstream endpoint.Upstream // of a source that is, or has become, a replica
-	warned   bool              // of min-replicas-to-write
 
 	received     atomic.Int64 // the offset up to which the stream is spooled
 	shuttingDown atomic.Bool
@@ -125,7 +125,7 @@ func (m *master) resume(ctx context.Context, shard endpoint.Shard, replID string
 		return err
 	}
 	info := endpoint.ParseInfo(text)
-	if err := checkHistory(info, replID, from, seen); err != nil {
+	if err := cmp.Or(checkMinReplicas(info), checkHistory(info, replID, from, seen)); err != nil {
 		return err
 	}
 	processes, err := shard.Processes(ctx, info)
@@ -243,7 +243,9 @@ func (m *master) takeSample(ctx context.Context) (sample, error) {
 		link.close() // receive looks for the new master
 		return sample{}, errDemoted
 	}
-	m.warnOfMinReplicas(info)
+	if err := checkMinReplicas(info); err != nil {
+		return sample{}, err
+	}
 	chain, err := m.upstream.Trace(ctx, endpoint.Server{Target: m.target(), Info: info})
 	if err != nil {
 		return sample{}, err
@@ -251,14 +253,14 @@ func (m *master) takeSample(ctx context.Context) (sample, error) {
 	return sample{at, historyID(info), chain.Offset()}, m.checkSlots(ctx)
 }
 
-// warnOfMinReplicas goes by a field that INFO has only while the setting is in force. A master
-// counts every replica that sends ACKs, whatever their offset.
-func (m *master) warnOfMinReplicas(info endpoint.Info) {
-	if _, set := info["min_slaves_good_slaves"]; set && info["role"] == "master" && !m.warned {
-		m.warned = true
-		m.status.Notef("WARNING: %s counts this copy as a replica for min-replicas-to-write, so it takes writes with one real "+
-			"replica too few: to avoid that, copy with --method scan", m)
+// checkMinReplicas refuses a server that has min-replicas-to-write in force, which only then has this
+// field in INFO. It would count the copy, whatever the offset of its ACKs, and so take writes with one
+// real replica too few. A replica is refused too, because a failover may promote it at any time.
+func checkMinReplicas(info endpoint.Info) error {
+	if _, set := info["min_slaves_good_slaves"]; set {
+		return UnavailableError{"the source has min-replicas-to-write, and would count the copy as a replica"}
 	}
+	return nil
 }
 
 // errDemoted passes when the link is connected to the new master.

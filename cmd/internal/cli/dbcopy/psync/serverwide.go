@@ -2,7 +2,6 @@ package psync
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -27,7 +26,9 @@ func (f *follower) applyServerWide(ctx context.Context, writes []write, from pos
 		switch w.name {
 		case "swapdb":
 			err = resyncError{"the source has run SWAPDB"}
-		case "flushall", "flushdb":
+		case "cluster", "trimslots": // the steps of an atomic slot migration
+			err = errSlotsMoved
+		case "flushall", "flushdb", "sflush":
 			err = f.applyFlush(ctx, w.command)
 		case "function", "script":
 			err = f.applyFunction(ctx, w.command)
@@ -41,15 +42,15 @@ func (f *follower) applyServerWide(ctx context.Context, writes []write, from pos
 }
 
 func (f *follower) applyFlush(ctx context.Context, c command) error {
-	if f.master.slots != "" {
-		return resyncError{"one of the source's masters was flushed"}
-	}
-	if err := f.job.Lease.CheckErasable(); err != nil {
-		return fmt.Errorf("the source has run %s: %w", strings.ToUpper(c.name), err)
-	}
 	databases := f.job.Databases
 	if c.name == "flushdb" {
 		databases = loader.Databases{c.db}
+	}
+	if err := retry(ctx, func() error { return f.job.CheckFlush(ctx, databases) }); err != nil {
+		return err
+	}
+	if f.master.slots != "" {
+		return resyncError{"one of the source's masters was flushed"}
 	}
 	f.job.Status.Notef("the source has run %s: emptying %s of the target", strings.ToUpper(c.name), databases)
 	checkpoints, err := eraseTarget(ctx, f.job, databases)

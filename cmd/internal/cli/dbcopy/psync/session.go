@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -124,7 +125,12 @@ func (s *session) follow(ctx context.Context, prepareTarget func(context.Context
 			f.master.interrupt()
 		}
 	})
-	receive := func(m *master) { group.Go(func() error { return m.receive(ctx) }) }
+	// A master is watched for as long as it has the copy as a replica, also while its snapshot is loaded.
+	receive := func(m *master) {
+		lag := followers[slices.Index(s.masters, m)].lag
+		group.Go(func() error { return m.receive(ctx) })
+		group.Go(func() error { return lag.watch(ctx, m) })
+	}
 	group.Go(func() error {
 		var applied []int64
 		if prepareTarget == nil {
@@ -137,7 +143,6 @@ func (s *session) follow(ctx context.Context, prepareTarget func(context.Context
 		}
 		s.job.Status.End()
 		for i, f := range followers {
-			group.Go(func() error { return f.lag.watch(ctx, f.master) })
 			group.Go(func() error { return f.run(ctx, applied[i]) })
 		}
 		return nil

@@ -23,13 +23,18 @@ type snapshot struct {
 
 // downloadSnapshot asks for a full resync, and spools the snapshot.
 func (m *master) downloadSnapshot(ctx context.Context) (snapshot, error) {
-	if err := m.connect(ctx, m.shard, "", 0); err != nil {
+	client, _, _ := m.current()
+	text, err := client.Info(ctx, "replication").Result()
+	if err == nil {
+		err = checkMinReplicas(endpoint.ParseInfo(text))
+	}
+	if err == nil {
+		err = m.connect(ctx, m.shard, "", 0)
+	}
+	if err != nil {
 		return snapshot{}, err
 	}
-	client, l, _ := m.current()
-	if m.lease != nil { // loading may take hours, and samples are taken only afterwards
-		m.warnOfMinReplicas(endpoint.ParseInfo(client.Info(ctx, "replication").Val()))
-	}
+	_, l, _ := m.current()
 	size, err := l.receiveSnapshot(countingWriter{m.spool, m.status.Meter().Add})
 	if err == nil {
 		err = m.checkSlots(ctx)

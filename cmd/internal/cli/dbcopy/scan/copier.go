@@ -35,6 +35,9 @@ func (c *copier) copyAll(ctx context.Context, afterPage func(keys.Page) error) e
 	c.job.Status.Begin("copying", total)
 	c.job.Status.ForgetFailures()
 	if c.reconcile {
+		if err := c.job.CheckLostKeys(ctx, c.source.Endpoint); err != nil {
+			return err
+		}
 		if err := c.removeExtraKeys(ctx); err != nil {
 			return err
 		}

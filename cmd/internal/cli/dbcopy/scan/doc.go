@@ -6,8 +6,7 @@
 // later. Whenever changes may have been missed, a reconciling pass copies all keys again, and
 // removes those that the source lacks.
 //
-// The target is a copy of one moment only while nobody writes to the source. Of a key with
-// siblings it gets the newest.
+// The target is a copy of one moment only while nobody writes to the source.
 //
 // The package must never report the target as synced to a time before it has stored every write
 // that the source had acknowledged by then.

@@ -112,6 +112,11 @@ func (f *follower) runRound(ctx context.Context) error {
 // must be flushed, because a key is deleted only if the target shows it.
 func (f *follower) copyChanges(ctx context.Context) (total int, err error) {
 	batch := f.watcher.Take()
+	if batch.Flushed {
+		if err := f.job.CheckFlush(ctx, f.job.Databases); err != nil {
+			return 0, err
+		}
+	}
 	if batch.All != "" {
 		return 0, allChangedError(batch.All)
 	}

@@ -19,10 +19,11 @@ const expiryTolerance = 2 * time.Second
 
 // fingerprint is what is compared of a key. The zero value is a key that does not exist.
 type fingerprint struct {
-	kind       string // the title of its type
-	digest     uint64
-	expiry     int64  // Unix ms; 0: none
-	unreadable string // why the other fields are unknown
+	kind        string // the title of its type
+	digest      uint64
+	expiry      int64 // Unix ms; 0: none
+	hasSiblings bool
+	unreadable  string // why the other fields are unknown
 }
 
 // describeDifference returns "" if a key is the same at both ends.
@@ -40,6 +41,8 @@ func describeDifference(source, target fingerprint, tolerance time.Duration) str
 		return "it is only in the target"
 	case source.kind != target.kind:
 		return fmt.Sprintf("it is a %s in the source, and a %s in the target", source.kind, target.kind)
+	case source.digest != target.digest && (source.hasSiblings || target.hasSiblings):
+		return fmt.Sprintf("the %s has other contents, or other siblings", source.kind)
 	case source.digest != target.digest && source.kind == datatype.OfRDB(rdb.Hash).Title:
 		return "the hash has other contents, or its fields expire at other times"
 	case source.digest != target.digest:
@@ -58,15 +61,20 @@ func describeExpiry(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format("at 2006-01-02T15:04:05.000Z")
 }
 
-// readFingerprints returns a fingerprint for each key of a page. It leaves out the fields of hashes
-// that expire up to the horizon, in Unix ms.
-func readFingerprints(ctx context.Context, r *keys.Reader, page keys.Page, horizon int64) ([]fingerprint, error) {
+// scope says what a fingerprint leaves out.
+type scope struct {
+	horizon     int64 // Unix ms: the fields and older siblings that expire up to then
+	allSiblings bool  // false: the siblings that need no merge, of which a server without siblings has the newest
+}
+
+// readFingerprints returns a fingerprint for each key of a page.
+func readFingerprints(ctx context.Context, r *keys.Reader, page keys.Page, s scope) ([]fingerprint, error) {
 	all := make([]fingerprint, 0, len(page.Names))
 	for state, err := range r.Read(ctx, page) {
 		if err != nil {
 			return nil, err
 		}
-		f, err := takeFingerprint(ctx, r, page.DB, state, horizon)
+		f, err := takeFingerprint(ctx, r, page.DB, state, s)
 		if endpoint.IsTransient(err) || ctx.Err() != nil {
 			return nil, cmp.Or(err, ctx.Err())
 		}
@@ -78,17 +86,20 @@ func readFingerprints(ctx context.Context, r *keys.Reader, page keys.Page, horiz
 	return all, nil
 }
 
-func takeFingerprint(ctx context.Context, r *keys.Reader, db int, state keys.State, horizon int64) (f fingerprint, err error) {
+func takeFingerprint(ctx context.Context, r *keys.Reader, db int, state keys.State, s scope) (f fingerprint, err error) {
 	if !state.Exists {
 		return f, state.Err
 	}
 	var digest loader.Digest
 	add := func(piece rdb.Value) {
-		if piece = piece.WithoutExpired(horizon); piece.Kind == rdb.Hash && piece.Len() == 0 {
+		if !s.allSiblings && !piece.NeedsMerge() {
+			piece = piece.WithoutSiblings()
+		}
+		if piece = piece.WithoutExpired(s.horizon); piece.Kind == rdb.Hash && piece.Len() == 0 {
 			return
 		}
 		digest.Add(piece)
-		f = fingerprint{kind: datatype.OfRDB(piece.Kind).Title, digest: digest.Sum(), expiry: state.Expiry}
+		f = fingerprint{kind: datatype.OfRDB(piece.Kind).Title, digest: digest.Sum(), expiry: state.Expiry, hasSiblings: f.hasSiblings || piece.HasSiblings()}
 	}
 	if state.Payload != nil {
 		value, err := rdb.Parse(state.Payload, proto.MaxBulk)

@@ -136,8 +136,9 @@ func (c *Comparison) comparePage(ctx context.Context, source, target *keys.Reade
 	// A field that expires before both ends have been read would be found at only one of them.
 	began := time.Now()
 	horizon := began.Add(expiryTolerance + 2*c.slowest).UnixMilli()
-	both.Go(func() (err error) { inSource, err = readFingerprints(ctx, source, page, horizon); return err })
-	both.Go(func() (err error) { inTarget, err = readFingerprints(ctx, target, page, horizon); return err })
+	s := scope{horizon: horizon, allSiblings: source.ShowsSiblings() && target.ShowsSiblings()}
+	both.Go(func() (err error) { inSource, err = readFingerprints(ctx, source, page, s); return err })
+	both.Go(func() (err error) { inTarget, err = readFingerprints(ctx, target, page, s); return err })
 	if err := both.Wait(); err != nil {
 		return err
 	}

@@ -46,6 +46,7 @@ func (s Status) Findings() Findings {
 		out.relay(why)
 	}
 	s.addMissingPasswords(&out)
+	s.addMissingSafeguards(&out)
 	s.addSites(&out)
 	s.addNewcomers(&out)
 	s.addBlockedUDP(&out)

@@ -1,10 +1,14 @@
 package report
 
-import "github.com/dynaring/dynaring/resp/script/untagged"
+import (
+	"slices"
+
+	"github.com/dynaring/dynaring/resp/script/untagged"
+)
 
 // Notes describe what an operator should know, although all may be well.
 func (s Status) Notes() []string {
-	notes := append(s.tlsNotes(), s.siteNotes()...)
+	notes := slices.Concat(s.tlsNotes(), s.siteNotes(), s.safeguardNotes())
 	for _, name := range s.Slow {
 		notes = append(notes, name+" answers much more slowly than the others, so they lead its slots: unless it is meant to be far away, see its network and its CPU")
 	}

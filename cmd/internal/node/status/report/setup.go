@@ -33,8 +33,8 @@ func (s Status) addNewcomers(out *Findings) {
 		if _, exists := s.Site(name); exists || name == "" {
 			out.do("%s cannot join the cluster yet", nodes).advise("the log there says why")
 		} else {
-			out.do("%s cannot join, because the cluster has no site %s", nodes, name).advise("correct --site or, if it is a new site, add it:").
-				run(s.planCommand("site add " + name + this))
+			out.do("%s cannot join, because the cluster has no site %s", nodes, name).advise("correct --site or, if it is a new site, add it. <home> is the only site that writes, or none:").
+				run(s.planCommand("site add " + name + this + " --home <home>"))
 		}
 	}
 }
@@ -56,6 +56,6 @@ func (s Status) addBlockedUDP(out *Findings) {
 func (s Status) addMissingPasswords(out *Findings) {
 	if len(s.NoPassword) > 0 {
 		out.do("other nodes ask for a password, but not %s", strings.Join(s.NoPassword, ", ")).
-			advise("clients there reach all data without one. Set requirepass in each node's configuration, and send SIGHUP or restart")
+			advise("clients there reach all data without one. Complete the upgrade, or set requirepass in each node's configuration and send SIGHUP")
 	}
 }

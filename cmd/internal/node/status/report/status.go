@@ -47,6 +47,9 @@ type Status struct {
 	// Untagged describes the keys of each hot script that keeps calling other nodes, in all sites.
 	Untagged []string `reply:"untagged,omitzero"`
 
+	MissingSafeguards []MissingSafeguard `reply:"missing-safeguards,omitzero"`
+	OldDumps          []string           `reply:"old-dumps,omitzero"` // each as "FILE at MEMBER", in all sites
+
 	// Connection holds the flags by which a suggested command reaches the cluster, each after a
 	// space, as in " -a 10.0.0.1:6379". The caller sets it.
 	Connection string

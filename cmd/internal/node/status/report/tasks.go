@@ -14,13 +14,14 @@ const (
 	ReloadFailed    Task = "reload-failed"
 	RestartNeeded   Task = "restart-needed"
 	RescuePassword  Task = "rescue-password"
-	RevokedPassword Task = "revoked-password"
+	IgnoredPassword Task = "ignored-password"
 	SecondSecret    Task = "cluster-secret-also"
 	TLSTransition   Task = "peer-tls-transition"
 	DiskLow         Task = "disk-low"
 	HistoryLong     Task = "history-long"
 	QuorumOfOne     Task = "quorum-of-one"
 	NoReplicaPort   Task = "no-replica-port"
+	NoReplicas      Task = "no-replicas"
 )
 
 // addTasks adds the members' tasks. Members with the same task are one finding.
@@ -39,8 +40,9 @@ func (s Status) addTasks(out *Findings) {
 			out.do("changed settings wait for a restart of %s", at).advise("the log names them. Restart one node at a time")
 		case RescuePassword:
 			out.do("--rescue-password is set at %s", at).advise("the user rescue may do everything. Remove it once you are back in, and send SIGHUP")
-		case RevokedPassword:
-			out.do("the user default has lost a password, but --requirepass keeps it valid at %s", at).advise("change or remove that setting at every node")
+		case IgnoredPassword:
+			out.do("--requirepass at %s is not the cluster's password", at).
+				advise("it is ignored, because it may be an old one, or a file of users overrules it. Give those nodes the present password, or none")
 		case SecondSecret:
 			out.do("--cluster-secret-also has been set for a day at %s", at).advise("two secrets are valid. Finish the rotation, and remove it")
 		case TLSTransition:
@@ -53,6 +55,8 @@ func (s Status) addTasks(out *Findings) {
 		case NoReplicaPort:
 			out.do("a replica port could not be opened at %s", at).
 				advise("the log says why. Free the port or set --replica-addr or --cluster-replica-addr, and restart")
+		case NoReplicas:
+			out.do("writes get NOREPLICAS at %s", at).advise("min-replicas-to-write demands more copies than there can be now, so %s", NoReplicasCure).Outage = true
 		case QuorumOfOne:
 			if s.quorumOfOneIsLeftOver() {
 				out.do("--r 1 --w 1 is set only at %s", at).advise("reads can miss acknowledged writes. Restart with the quorums of the other nodes")

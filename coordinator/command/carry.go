@@ -1,0 +1,69 @@
+package command
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file takes siblings from one key to another, also in the steps of a copy between nodes (invariant: no dropped sibling).
+
+// Carry returns the siblings of the key's string, or nil if Get and Expiry tell all.
+func (tx *Tx) Carry() version.Carried {
+	if _, ok := tx.Get(); !ok {
+		return nil
+	}
+	return tx.cell.Carry(tx.winner, tx.Now)
+}
+
+// PutSiblings replaces the key by a string with siblings.
+func (tx *Tx) PutSiblings(siblings version.Carried) {
+	newest := siblings.Newest()
+	tx.Apply(replica.Change{Kind: replica.Put, Value: newest.Value, Expiry: newest.Expiry, Siblings: siblings})
+}
+
+// CheckCarried refuses to send the siblings of a string or of fields to another node, while any member cannot read
+// them. A value of DPUT has its mark only if none is left, whether or not this node has heard of that.
+func (env *Env) CheckCarried(ofString version.Carried, fields []version.FieldChange) error {
+	isUnmarked := func(c version.Carried) bool { return c != nil && !c.HasKept() }
+	if isUnmarked(ofString) || slices.ContainsFunc(fields, func(f version.FieldChange) bool { return isUnmarked(f.Siblings) }) {
+		return env.CheckUpgraded(peer.VersionSiblings, "copying a key with siblings to another hash slot, or in pages,")
+	}
+	return nil
+}
+
+// FieldArg returns the argument that follows a field's name and value in a step: its expiry, and after a space its
+// siblings, if it has any.
+func FieldArg(f *version.FieldChange) []byte {
+	arg := strconv.AppendInt(nil, f.Expiry, 10)
+	if f.Siblings != nil {
+		arg = f.Siblings.Append(append(arg, ' '))
+	}
+	return arg
+}
+
+// parseFieldArg is the inverse of FieldArg.
+func parseFieldArg(f *version.FieldChange, arg []byte) (err error) {
+	expiry, siblings, hasSiblings := bytes.Cut(arg, []byte{' '})
+	var ok bool
+	if f.Expiry, ok = codec.ParseInteger(expiry); !ok {
+		return ErrSyntax
+	}
+	if hasSiblings {
+		f.Siblings, err = parseCarried(siblings)
+	}
+	return err
+}
+
+func parseCarried(arg []byte) (version.Carried, error) {
+	r := codec.Read(arg)
+	if siblings := version.ReadCarried(&r); r.Done() {
+		return siblings, nil
+	}
+	return nil, ErrSyntax
+}
