@@ -16,6 +16,7 @@ import (
 type node struct {
 	t       *testing.T
 	name    string
+	port    int
 	console string // its URL, with the last slash
 	command launch.Command
 	process *launch.Process // of its last start
@@ -28,11 +29,7 @@ func startCluster(t *testing.T, size int, password string, args ...string) []*no
 	if chromium == "" {
 		testenv.Need(t, "chromium") // ends the test
 	}
-	first, release, err := launch.ReservePorts(size)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(release)
+	first := reservePorts(t, size)
 	var names, seeds []string
 	for i := range size {
 		names, seeds = append(names, fmt.Sprint("n", i+1)), append(seeds, launch.Loopback(first+i+launch.GossipOffset))
@@ -42,19 +39,34 @@ func startCluster(t *testing.T, size int, password string, args ...string) []*no
 	}
 	var nodes []*node
 	for i, name := range names {
-		addr, dir := launch.Loopback(first+i), t.TempDir()
-		n := &node{t: t, name: name, console: "http://" + launch.Loopback(first+i+launch.HTTPOffset) + "/"}
-		own := []string{"serve", "--name", name, "--addr", addr, "--data-dir", filepath.Join(dir, "data"), "--timeout", "2s", "--requirepass", password}
-		n.command = launch.Command{Program: dynaring, Args: append(own, args...), LogFile: filepath.Join(dir, "log")}
-		n.client = redis.NewClient(&redis.Options{Addr: addr, Password: password, Protocol: 2, MaxRetries: -1, ReadTimeout: waitLimit})
-		n.start()
-		t.Cleanup(n.cleanUp)
-		nodes = append(nodes, n)
+		nodes = append(nodes, startNode(t, name, first+i, password, args...))
 	}
 	for _, n := range nodes {
 		n.do("DBSIZE")
 	}
 	return nodes
+}
+
+// startNode runs a node at a reserved port until the test ends.
+func startNode(t *testing.T, name string, port int, password string, args ...string) *node {
+	addr, dir := launch.Loopback(port), t.TempDir()
+	n := &node{t: t, name: name, port: port, console: "http://" + launch.Loopback(port+launch.HTTPOffset) + "/"}
+	own := []string{"serve", "--name", name, "--addr", addr, "--data-dir", filepath.Join(dir, "data"), "--timeout", "2s", "--requirepass", password}
+	n.command = launch.Command{Program: dynaring, Args: append(own, args...), LogFile: filepath.Join(dir, "log")}
+	n.client = redis.NewClient(&redis.Options{Addr: addr, Password: password, Protocol: 2, MaxRetries: -1, ReadTimeout: waitLimit})
+	n.start()
+	t.Cleanup(n.cleanUp)
+	return n
+}
+
+// reservePorts returns the first of the ports for some nodes, which are the test's until it ends.
+func reservePorts(t *testing.T, nodes int) int {
+	first, release, err := launch.ReservePorts(nodes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(release)
+	return first
 }
 
 func (n *node) start() {

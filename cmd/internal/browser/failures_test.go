@@ -1,9 +1,13 @@
 package browser
 
 import (
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chromedp/chromedp/kb"
 )
 
 // threeHealthyNodes matches the first page once all nodes have joined, and no slot moves any more.
@@ -19,12 +23,17 @@ func TestNodesAreKilled(t *testing.T) {
 	b.markPage()
 	b.waitFor(threeHealthyNodes)
 
+	b.wantNoText("since a restart")
 	other.kill()
 	b.waitFor("#verdict:not(.ok)", "n2")
 	b.waitFor("#ring-n2.down")
 	b.waitFor("#node-n2", "down")
 	other.start()
 	b.waitFor("#node-n2 a[data-console]")
+	b.waitFor("#node-n2 .uptime", "since a restart")
+	if uptime := b.properties("#node-n3 .uptime", "textContent")[0]; !regexp.MustCompile(`^[\d.]+ (s|min)$`).MatchString(uptime) {
+		t.Errorf("n3 has never been down, and is up for %q", uptime)
+	}
 
 	own.kill()
 	b.waitFor("#offline", "n1 does not answer")
@@ -71,4 +80,51 @@ func TestSiblingsAndHints(t *testing.T) {
 	for _, list := range []string{"hot", "largest", "slow"} {
 		b.open(list, "No answer from "+killed.name)
 	}
+}
+
+// While too few nodes answer, a search keeps its form, and never says that a key does not exist.
+func TestSearchWithoutOwners(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t, 3, "", "--n", "2")
+	b := openBrowser(t, nodes[0])
+	b.open("", "The ring")
+	b.waitFor(threeHealthyNodes)
+	keysByOwnersLeft := map[bool]string{} // whether n1 is an owner
+	for i := 0; len(keysByOwnersLeft) < 2; i++ {
+		key := fmt.Sprint("key", i)
+		b.open(keyPage(key), "This key does not exist")
+		keysByOwnersLeft[slices.Contains(b.properties(".replicas h3", "lastChild.textContent"), "n1")] = key
+	}
+	nodes[0].do("SET", keysByOwnersLeft[false], "milk")
+	b.open("keys?match="+keysByOwnersLeft[true], "There is no key of exactly this name in database 0")
+
+	nodes[1].kill()
+	nodes[2].kill()
+	b.open("keys?match="+keysByOwnersLeft[false], "No owner of this key answers")
+	b.wantNoText("There is no key")
+	b.open("keys?match="+keysByOwnersLeft[true], "No answer from n", "it may exist")
+	b.open("keys?match=key*", "NOQUORUM")
+	b.waitFor("form.search + #message", "NOQUORUM")
+	if typed := b.properties("input[name=match]", "value"); !slices.Equal(typed, []string{"key*"}) {
+		t.Errorf("the form has %q", typed)
+	}
+}
+
+// A paused page says how old it is, until it is up to date again.
+func TestPausedPageShowsItsAge(t *testing.T) {
+	t.Parallel()
+	b := openBrowser(t, startCluster(t, 1, "")[0])
+	b.open("", "The ring")
+	b.tabTo("#pause")
+	b.press(kb.Enter)
+	b.waitFor("#paused", "Paused", " ago")
+	first := b.properties("#paused", "textContent")[0]
+	eventually(t, "the age grows", func() error {
+		if now := b.properties("#paused", "textContent")[0]; now == first {
+			return fmt.Errorf("it is still %q", now)
+		}
+		return nil
+	})
+	b.press(kb.Enter)
+	b.waitFor("body:has(#paused[hidden]) #pause[aria-pressed=false]")
 }

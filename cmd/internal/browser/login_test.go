@@ -61,3 +61,33 @@ func TestLoginAndRights(t *testing.T) {
 	n.do("ACL", "SETUSER", "reader", "-dpeek")
 	b.open("keys?match=private:plan", "1 key")
 }
+
+// Two users watch the overview at the same time, which the node caches. It names a key only to those who may read it.
+func TestOverviewNamesOnlyReadableKeys(t *testing.T) {
+	t.Parallel()
+	const secret, slotOnly = "private:plan", "a key in slot"
+	n := startCluster(t, 1, "open sesame")[0]
+	n.do("ACL", "SETUSER", "viewer", "on", ">looking", "%R~shop:*", "+@read", "+dcluster|status", "+dcluster|ring", "+dcluster|traffic")
+	for i := range 70 {
+		n.do("DPUT", secret, i)
+	}
+	admin, viewer := openBrowser(t, n), openBrowser(t, n)
+	admin.open("", "Log in")
+	admin.logIn("default", "open sesame")
+	admin.waitFor("#verdict", secret)
+	viewer.open("", "Log in")
+	viewer.logIn("viewer", "looking")
+	for range 4 {
+		admin.open("", "The ring")
+		admin.wantNoText(slotOnly)
+		viewer.open("", "The ring")
+		viewer.wantNoText(secret)
+	}
+	viewer.waitFor("#verdict", slotOnly)
+
+	n.do("ACL", "SETUSER", "viewer", "%R~private:*")
+	viewer.open("", secret)
+	n.do("ACL", "SETUSER", "viewer", "resetkeys")
+	viewer.open("", "The ring")
+	viewer.wantNoText(secret)
+}

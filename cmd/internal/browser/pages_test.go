@@ -2,11 +2,14 @@ package browser
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/dynaring/dynaring/cmd/internal/launch"
 )
 
 // markup would run a script, or load an image from elsewhere, if a page took it for HTML.
@@ -69,7 +72,7 @@ func TestKeysAreText(t *testing.T) {
 	long := strings.Repeat("\xfe", 60_000)
 	shownByKey := map[string]string{
 		markup: markup, "": "The string is empty", "../a/..": "../a/..", "a b+c&db=1#d%41": "a b+c&db=1#d%41",
-		"\x00\xff\x1b[31m": `\x00\xff\x1b[31m`, "abc\u202etxt.exe": `abc\u202etxt.exe`, "ключ 鍵": "ключ 鍵", `[*]\`: `[*]\\`,
+		"\x00\xff\x1b[31m": `\x00\xff\x1b[31m`, "abc\u202etxt.exe": `abc\u202etxt.exe`, "ключ 鍵": "ключ 鍵", `[*]\`: `[*]\`,
 		"one" + long: `one\xfe`, long + "a": `\xfe`, long + "b": `\xfe`,
 	}
 	var want, got []string
@@ -81,7 +84,7 @@ func TestKeysAreText(t *testing.T) {
 	b.open("keys", fmt.Sprint(len(want), " keys"))
 	for _, link := range b.properties("#found li a", "href") {
 		b.open(link, "Value", "at n1")
-		got = append(got, b.properties("#value > :last-child", "textContent")[0])
+		got = append(got, b.properties("#value > .heading + *", "textContent")[0])
 	}
 	for _, shown := range want {
 		at := slices.IndexFunc(got, func(value string) bool { return strings.HasPrefix(value, shown) })
@@ -161,5 +164,68 @@ func TestKeyboard(t *testing.T) {
 	})
 	if b.open("history", "joined"); b.scheme() != "dark" {
 		t.Error("the next page has forgotten the theme")
+	}
+}
+
+// On a phone, each table shows its main column without scrolling.
+func TestNarrowWindow(t *testing.T) {
+	t.Parallel()
+	n := startCluster(t, 1, "", "--backup-to", t.TempDir(), "--backup-schedule", "6h")[0]
+	key := "shop:cart:" + strings.Repeat("0123456789", 6)
+	n.do("CONFIG", "SET", "slowlog-log-slower-than", 0)
+	n.do("SET", key, strings.Repeat("x", 100_000))
+	n.do("CONFIG", "SET", "slowlog-log-slower-than", -1)
+	b := openBrowser(t, n)
+	b.setWidth(390)
+	for address, page := range map[string]struct{ text, mainCells string }{
+		"": {"n1", "#nodes .badge, #nodes .uptime"}, "keys": {key, "#found a"}, keyPage(key): {key, "#versions td"},
+		"hot": {key, "td strong"}, "largest": {key, "td strong"}, "slow": {key, "td strong, td.key"},
+		"backups": {"6h", "#destinations td"}, "history": {"joined", "td .badge"},
+	} {
+		b.openAfter(func() { n.heatKeys(key) }, address, page.text)
+		visible := b.properties(page.mainCells, `checkVisibility() && e.getBoundingClientRect().right <= innerWidth ? "yes" : "no"`)
+		if len(visible) == 0 || slices.Contains(visible, "no") || evaluate[bool](b, `document.documentElement.scrollWidth > innerWidth`) {
+			t.Errorf("/%.20s is wider than the window, or hides some of %s: %v", address, page.mainCells, visible)
+		}
+	}
+}
+
+// A path without a page has the menu, whose links work at any depth.
+func TestUnknownPath(t *testing.T) {
+	t.Parallel()
+	b := openBrowser(t, startCluster(t, 1, "")[0])
+	b.open("", "The ring")
+	menu := b.properties("header nav a", "href")
+	b.open(noSuchPage, "There is no such page")
+	if got := b.properties("header nav a", "href"); !slices.Equal(got, menu) {
+		t.Errorf("the menu leads to %q, want %q", got, menu)
+	}
+}
+
+// Every console shows the file that BGSAVE has written at some node.
+func TestFileOfBGSave(t *testing.T) {
+	t.Parallel()
+	nodes, file := startCluster(t, 2, ""), filepath.Join(t.TempDir(), "dump.rdb")
+	saver := nodes[1]
+	saver.kill()
+	saver.command.Args = append(saver.command.Args, "--save-to", file)
+	saver.start()
+	b := openBrowser(t, nodes[0])
+	b.open("backups", file, "not yet")
+	b.openAfter(func() { saver.client.BgSave(t.Context()) }, "backups", file, " ago")
+	b.wantNoText("No backups are scheduled")
+}
+
+// With several sites, the pages about clients' commands say which site they cover.
+func TestPagesNameTheirSite(t *testing.T) {
+	t.Parallel()
+	east := startCluster(t, 1, "", "--site", "east")[0]
+	b := openBrowser(t, east)
+	b.open("hot", "in the whole cluster")
+	startNode(t, "w1", reservePorts(t, 1), "", "--site", "west", "--join", launch.Loopback(east.port+launch.GossipOffset))
+	east.do("DCLUSTER", "SITE", "ADD", "west", "HOME", "none", "NODES", 1, "HOME", "none")
+	for _, address := range []string{"hot", "largest", "slow", "backups"} {
+		b.open(address, "this site, east")
+		b.wantNoText("whole cluster")
 	}
 }

@@ -21,6 +21,9 @@ import (
 // maxTabs is how often a user presses Tab at most, to reach an element.
 const maxTabs = 40
 
+// noSuchPage is the only address that may be not found.
+const noSuchPage = "no/such/page"
+
 // tab is a browser with one tab, on the console of one node. Its test fails if a page throws an
 // exception, breaks its content security policy, opens a dialog, or requests anything elsewhere.
 type tab struct {
@@ -77,7 +80,7 @@ func (b *tab) recordFault(event any) {
 		}
 	case *log.EventEntryAdded:
 		// A page that is refused, or whose node is killed, is the test's to judge.
-		isPage := e.Entry.Source == log.EntrySourceNetwork && !strings.Contains(e.Entry.Text, "404")
+		isPage := e.Entry.Source == log.EntrySourceNetwork && (!strings.Contains(e.Entry.Text, "404") || e.Entry.URL == b.console+noSuchPage)
 		if e.Entry.Level == log.EntryLevelError && !isPage {
 			fault = fmt.Sprintf("error at %s: %s", e.Entry.URL, e.Entry.Text)
 		}
@@ -215,6 +218,15 @@ func (b *tab) preferScheme(scheme string) {
 	b.t.Helper()
 	features := []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}
 	if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: features}); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// setWidth makes the window so many CSS pixels wide.
+func (b *tab) setWidth(width int64) {
+	b.t.Helper()
+	metrics := emulation.SetDeviceMetricsOverrideParams{Width: width, Height: 844, DeviceScaleFactor: 1}
+	if _, err := chromedp.Call(b.ctx, emulation.SetDeviceMetricsOverride, metrics); err != nil {
 		b.t.Fatal(err)
 	}
 }

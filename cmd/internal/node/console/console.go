@@ -46,6 +46,8 @@ type Options struct {
 	Databases     int
 	// Connect returns a client that runs commands with a login, for a user at addr.
 	Connect func(l login.Login, addr string) frame.Client
+	// Site returns the name of the node's site; "" unless the cluster has several.
+	Site func() string
 	// Condition returns why the node cannot serve, or nil.
 	Condition func() error
 	Access    access.Options
@@ -73,6 +75,7 @@ func New(o Options) *Console {
 		}
 		mux.Handle(pattern, c.newPageHandler(p))
 	}
+	mux.HandleFunc("GET /", c.showNoPage)
 	mux.Handle("GET /static/{file}", frame.StaticFiles())
 	mux.HandleFunc("GET /login", c.showLogin)
 	mux.HandleFunc("POST /login", c.submitLogin)
@@ -110,9 +113,22 @@ func (c *Console) newPageHandler(p frame.Page) http.HandlerFunc {
 			return
 		}
 		data, err := c.loadPage(p, loads, r, visitor.Login)
-		user := frame.User{Name: visitor.Login.User.Name(), CanLogOut: visitor.CanLogOut}
-		c.layout.WritePage(w, r, p, user, data, err)
+		c.layout.WritePage(w, r, p, userOf(visitor), data, err)
 	}
+}
+
+// showNoPage answers a path without a page. Only those who may use the console get its menu.
+func (c *Console) showNoPage(w http.ResponseWriter, r *http.Request) {
+	visitor, err := c.guard.Identify(r)
+	if err != nil {
+		c.layout.WriteMessage(w, r, frame.NoPage)
+		return
+	}
+	c.layout.WritePage(w, r, frame.Page{Title: frame.NoPage.Title}, userOf(visitor), nil, frame.ErrNoPage)
+}
+
+func userOf(v access.Visitor) frame.User {
+	return frame.User{Name: v.Login.User.Name(), CanLogOut: v.CanLogOut}
 }
 
 // loadPage returns a page's data, once loads has room. The response is sent afterwards, so that a
@@ -129,8 +145,10 @@ func (c *Console) loadPage(p frame.Page, loads *semaphore.Weighted, r *http.Requ
 		return nil, err
 	}
 	defer loads.Release(1)
-	client := c.opts.Connect(l, r.RemoteAddr)
-	return p.Load(&frame.Request{Context: ctx, Query: r.URL.Query(), Client: client, Databases: c.opts.Databases})
+	return p.Load(&frame.Request{
+		Context: ctx, Query: r.URL.Query(), Databases: c.opts.Databases, Site: c.opts.Site(),
+		Client: c.opts.Connect(l, r.RemoteAddr), Rights: frame.Rights{User: l.User.Name(), Digest: l.User.Digest()},
+	})
 }
 
 // refuse answers a request that the guard has not admitted.

@@ -32,6 +32,7 @@ func newConsole(state login.State) *Console {
 	return New(Options{
 		Node: "n-one", Databases: 1, Logger: slog.New(slog.DiscardHandler),
 		Connect:   func(login.Login, string) frame.Client { return withoutPermissions{} },
+		Site:      func() string { return "" },
 		Condition: func() error { return errors.New("waiting for n-two") },
 		Access: access.Options{
 			Settings: func() *dispatch.Settings { return new(dispatch.Settings) },
@@ -81,6 +82,18 @@ func TestEveryPageAsksForALoginAndOnlyReads(t *testing.T) {
 	expect(t, browse(c, http.MethodGet, "/static/console.js", nil, nil), http.StatusOK, "use strict")
 	if w := browse(c, http.MethodGet, "/", nil, func(r *http.Request) { r.Header.Del("Accept") }); w.Header().Get("WWW-Authenticate") == "" {
 		t.Error("a program is not asked for Basic authentication")
+	}
+}
+
+func TestUnknownPathHasAMenuOnlyAfterALogin(t *testing.T) {
+	t.Parallel()
+	c := newConsole(login.Current)
+	for path, link := range map[string]string{"/nothing": `href="./keys"`, "/no/such/page": `href="../../keys"`, "/keys/": `href="../keys"`} {
+		expect(t, browse(c, http.MethodGet, path, nil, func(r *http.Request) { r.SetBasicAuth("", "pw") }), http.StatusNotFound, link)
+		w := browse(c, http.MethodGet, path, nil, nil)
+		if expect(t, w, http.StatusNotFound, "no such page"); strings.Contains(w.Body.String(), "n-one") || strings.Contains(w.Body.String(), link) {
+			t.Errorf("a stranger gets\n%s", w.Body)
+		}
 	}
 }
 

@@ -6,14 +6,14 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/dustin/go-humanize"
 )
 
 // formats are the functions that every template has.
 var formats = template.FuncMap{
-	"count": anyInt(Count), "bytes": anyInt(Bytes), "duration": Duration, "moment": formatMoment, "text": Text,
+	"count": anyInt(Count), "bytes": anyInt(Bytes), "duration": Duration, "moment": formatMoment,
+	"text": Text, "lines": Lines, "escapeNote": escapeNote,
 }
 
 // unknown stands for a negative number, by which replies say that a node has not answered.
@@ -75,21 +75,3 @@ func Duration(d time.Duration) string {
 
 // formatMoment formats a time in UTC, so that all nodes and all readers name it alike.
 func formatMoment(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
-
-// Text makes any bytes readable. It escapes, as Go does, what is not UTF-8 or not printable, which
-// includes the characters that reverse the direction of text. It doubles backslashes, so that
-// different bytes never look the same.
-func Text(s string) string {
-	var b strings.Builder
-	for len(s) > 0 {
-		c, size := utf8.DecodeRuneInString(s)
-		if c == '\\' || c == utf8.RuneError || !strconv.IsPrint(c) {
-			quoted := strconv.Quote(s[:size])
-			b.WriteString(quoted[1 : len(quoted)-1])
-		} else {
-			b.WriteRune(c)
-		}
-		s = s[size:]
-	}
-	return b.String()
-}

@@ -10,17 +10,6 @@ import (
 	"time"
 )
 
-func TestTextShowsEveryByte(t *testing.T) {
-	t.Parallel()
-	for raw, want := range map[string]string{
-		`<b> "größe" 鍵`: `<b> "größe" 鍵`, "a\r\n\x00": `a\r\n\x00`, "\xff\xc3": `\xff\xc3`, `\xff`: `\\xff`, "a\u202eb": `a\u202eb`,
-	} {
-		if got := Text(raw); got != want {
-			t.Errorf("Text(%q) = %s, want %s", raw, got, want)
-		}
-	}
-}
-
 func TestDuration(t *testing.T) {
 	t.Parallel()
 	for d, want := range map[time.Duration]string{
@@ -75,5 +64,22 @@ func TestManyRequestsShareOneLoad(t *testing.T) {
 		get(t.Context(), 2, nil)
 		time.Sleep(time.Minute)
 		get(t.Context(), 3, nil)
+	})
+}
+
+func TestLoadsOfAbsentUsersAreDropped(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var s Shared[string]
+		for _, user := range []string{"ada", "bob", "eve"} {
+			r := &Request{Context: t.Context(), Rights: Rights{User: user}}
+			if got, _ := s.Get(r, 2*time.Second, func(r *Request) (string, error) { return r.Rights.User, nil }); got != user {
+				t.Errorf("%s gets the data of %s", user, got)
+			}
+			time.Sleep(time.Second)
+		}
+		if len(s.latest) != 2 {
+			t.Errorf("the cache has %d loads, of which 2 were fresh", len(s.latest))
+		}
 	})
 }

@@ -49,6 +49,7 @@ type Message struct {
 	Title, Text string
 	Detail      string        // in the node's own words; may be empty
 	Refresh     time.Duration // how often the browser tries again; 0: never
+	IsBelow     bool          // it follows a page's content
 }
 
 // LoginForm is the state of the login form.
@@ -62,6 +63,7 @@ type LoginForm struct {
 // document is the data of layout.html. Strangers get one without the node, the user and the menu.
 type document struct {
 	Title, Node, Version string
+	Root                 string // the relative address of the first page
 	User                 User
 	Menu                 []menuEntry
 	Refresh              time.Duration
@@ -69,7 +71,7 @@ type document struct {
 }
 
 type menuEntry struct {
-	Link, Text string
+	Name, Text string // Name is relative to the root
 	Current    bool
 }
 
@@ -78,14 +80,19 @@ func (l *Layout) WritePage(w http.ResponseWriter, r *http.Request, p Page, user 
 	doc := document{Title: p.Title, Node: l.node, Version: l.version, User: user, Refresh: p.Refresh}
 	for _, other := range l.pages {
 		if other.Menu != "" {
-			doc.Menu = append(doc.Menu, menuEntry{"." + other.Path, other.Menu, other.Path == p.Path})
+			doc.Menu = append(doc.Menu, menuEntry{other.Path[1:], other.Menu, other.Path == p.Path})
 		}
 	}
-	if err != nil {
-		l.writeMessage(w, r, doc, explainError(err, user))
+	if err == nil {
+		l.writeDocument(w, r, http.StatusOK, doc, section{p.Template, data})
 		return
 	}
-	l.writeDocument(w, http.StatusOK, doc, p.Template, data)
+	m := explainError(err, user)
+	if _, m.IsBelow = errors.AsType[Incomplete](err); m.IsBelow {
+		l.writeMessage(w, r, doc, m, section{p.Template, data})
+	} else {
+		l.writeMessage(w, r, doc, m)
+	}
 }
 
 // WriteMessage shows a message to somebody who has not logged in.
@@ -99,25 +106,35 @@ func (l *Layout) WriteLogin(w http.ResponseWriter, r *http.Request, form LoginFo
 		http.Error(w, cmp.Or(form.Problem, "Log in with a user and its password (Basic authentication)."), form.Status)
 		return
 	}
-	l.writeDocument(w, form.Status, document{Title: "Log in"}, loginTemplate(), form)
+	l.writeDocument(w, r, form.Status, document{Title: "Log in"}, section{loginTemplate(), form})
 }
 
 // WantsHTML reports whether a request is a browser's. Other programs get errors as plain text.
 func WantsHTML(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }
 
-func (l *Layout) writeMessage(w http.ResponseWriter, r *http.Request, doc document, m Message) {
+func (l *Layout) writeMessage(w http.ResponseWriter, r *http.Request, doc document, m Message, above ...section) {
 	if !WantsHTML(r) {
 		http.Error(w, strings.TrimSpace(fmt.Sprintf("%s. %s\n%s", m.Title, m.Text, Text(m.Detail))), m.Status)
 		return
 	}
-	l.writeDocument(w, m.Status, doc, messageTemplate(), m)
+	l.writeDocument(w, r, m.Status, doc, append(above, section{messageTemplate(), m})...)
+}
+
+// section is a part of a document's content.
+type section struct {
+	template *template.Template
+	data     any
 }
 
 // writeDocument renders all of a response before it sends any, so that an error leaves no half page.
-func (l *Layout) writeDocument(w http.ResponseWriter, status int, doc document, content *template.Template, data any) {
+func (l *Layout) writeDocument(w http.ResponseWriter, r *http.Request, status int, doc document, content ...section) {
 	var main, whole bytes.Buffer
-	err := content.Execute(&main, data)
+	var err error
+	for _, s := range content {
+		err = cmp.Or(err, s.template.Execute(&main, s.data))
+	}
 	if err == nil {
+		doc.Root = rootOf(r)
 		doc.Content = template.HTML(main.String()) // html/template has escaped it
 		err = layoutTemplate().Execute(&whole, doc)
 	}
@@ -131,8 +148,19 @@ func (l *Layout) writeDocument(w http.ResponseWriter, status int, doc document, 
 	whole.WriteTo(w)
 }
 
+// rootOf returns the address of the first page, relative to a request's. Only a path without a page has several levels.
+func rootOf(r *http.Request) string {
+	return cmp.Or(strings.Repeat("../", max(0, strings.Count(r.URL.EscapedPath(), "/")-1)), "./")
+}
+
+// NoPage is the message for [ErrNoPage].
+var NoPage = Message{Status: http.StatusNotFound, Title: "There is no such page", Text: "Check the address, or choose a page in the header."}
+
 // explainError returns the message for a page that could not be loaded.
 func explainError(err error, user User) Message {
+	if errors.Is(err, ErrNoPage) {
+		return NoPage
+	}
 	if bad, ok := errors.AsType[BadRequest](err); ok {
 		return Message{Status: http.StatusBadRequest, Title: "This request is not valid", Text: string(bad)}
 	}
@@ -147,7 +175,7 @@ func explainError(err error, user User) Message {
 	case errors.Is(err, context.DeadlineExceeded):
 		m.Title, m.Text = "This page took too long", "The node is busy. Try again shortly."
 	default:
-		m.Title, m.Text = "This page cannot be loaded", "A command has failed. The overview says whether all is well."
+		m.Title, m.Text = "A command has failed", "The overview says whether all is well."
 	}
 	return m
 }

@@ -2,6 +2,7 @@ package frame
 
 import (
 	"context"
+	"errors"
 	"html/template"
 	"io/fs"
 	"net/url"
@@ -22,7 +23,8 @@ type Page struct {
 	Menu  string // its entry in the menu; "": none
 	// Template renders the content of <main>, with its <h1>, from what Load returns: see [Parse].
 	Template *template.Template
-	// Load returns the page's data. The user is shown a [BadRequest] or a [ReplyError] in its place.
+	// Load returns the page's data. The user is shown a [BadRequest] or a [ReplyError] in its place, and
+	// an [Incomplete] below it.
 	Load func(*Request) (any, error)
 	// Refresh is how often the browser updates the page in place; 0: never.
 	Refresh time.Duration
@@ -42,14 +44,22 @@ type Client interface {
 	Allows(args [][]byte) bool
 }
 
+// Rights identify a user, and the permissions that this user has at the moment. Replies depend on both.
+type Rights struct {
+	User   string
+	Digest uint64 // of the user's rules
+}
+
 // Request is a user's request for a page.
 type Request struct {
 	Context context.Context
 	Query   url.Values
 	DB      uint8 // of the commands that follow
 	Client  Client
+	Rights  Rights // of the Client
 
-	Databases int // how many the node has
+	Databases int    // how many the node has
+	Site      string // of the node; "" unless the cluster has several
 }
 
 // Do runs a command. Its reply is a string, an int64, a []any of replies, or nil. An error reply is
@@ -91,6 +101,15 @@ func toBytes(args []string) [][]byte {
 type BadRequest string
 
 func (e BadRequest) Error() string { return string(e) }
+
+// Incomplete is the error of a page that is still of use without all of its data, as for its form.
+type Incomplete struct{ Cause error }
+
+func (e Incomplete) Error() string { return e.Cause.Error() }
+func (e Incomplete) Unwrap() error { return e.Cause }
+
+// ErrNoPage says that a request's path is that of no page.
+var ErrNoPage = errors.New("there is no such page")
 
 // NotServing says why the node runs no commands, as while it starts or stops.
 type NotServing string

@@ -13,15 +13,23 @@ type finding struct {
 	Fact, Advice string
 }
 
+var noOwnerAnswers = finding{"bad", "No owner of this key answers.", "What they hold is unknown, so the key may exist."}
+
+// findDoubt says why a key that no node has shown may exist all the same; nil: all its owners have answered.
+func findDoubt(p *keyPage) *finding {
+	switch byCopy, owners := p.ownersByCopy(); len(byCopy["unknown"]) {
+	case 0:
+		return nil
+	case owners:
+		return &noOwnerAnswers
+	default:
+		return &finding{"warn", "No answer from " + listNames(byCopy["unknown"]) + ".", "The other nodes do not have this key, but it may exist."}
+	}
+}
+
 // findingsOf says whether the replicas of a key agree, and whether it has siblings or hints.
 func findingsOf(p *keyPage) (found []finding) {
-	byCopy, owners := map[string][]string{}, 0
-	for _, r := range p.Replicas {
-		if r.IsOwner() {
-			byCopy[r.Copy] = append(byCopy[r.Copy], r.Name)
-			owners++
-		}
-	}
+	byCopy, owners := p.ownersByCopy()
 	if p.Type == typeNone && len(p.Versions) > 0 {
 		found = append(found, finding{"", "This key was deleted, or has expired.", "Its tombstone stays until all owners have it."})
 	}
@@ -31,7 +39,7 @@ func findingsOf(p *keyPage) (found []finding) {
 	}
 	switch {
 	case len(silent) == owners:
-		found = append(found, finding{"bad", "No owner of this key answers.", "What they hold is unknown, so the key may exist."})
+		found = append(found, noOwnerAnswers)
 	case len(silent) > 0:
 		found = append(found, finding{"warn", "No answer from " + listNames(silent) + ".", "This page shows what the other nodes hold."})
 	case len(p.Versions)+len(p.Increments) == 0:

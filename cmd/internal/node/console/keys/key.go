@@ -52,11 +52,24 @@ type replica struct {
 // IsOwner reports whether reads and writes count on the node.
 func (r replica) IsOwner() bool { return r.Role == "owner" }
 
+// ownersByCopy returns the names of the owners by the state of their copies, and how many owners there are.
+func (p *keyPage) ownersByCopy() (byCopy map[string][]string, owners int) {
+	byCopy = map[string][]string{}
+	for _, r := range p.Replicas {
+		if r.IsOwner() {
+			byCopy[r.Copy] = append(byCopy[r.Copy], r.Name)
+			owners++
+		}
+	}
+	return byCopy, owners
+}
+
 // keyVersion is a version that some replica holds.
 type keyVersion struct {
 	Dot, State, Type string
 	Clock            []string
 	Time             time.Time
+	IsIncremented    bool // its value includes later increments, which have no time
 	Holders          []string
 	Value            prefix // with a negative length: it has none, or no node has sent it
 	URL              string // of the page with its whole value
@@ -146,6 +159,7 @@ func newVersion(record report.Record, replicas []replica, query url.Values) keyV
 	v := keyVersion{
 		Dot: record.Text("dot"), State: record.Text("state"), Type: record.Text("type"), Clock: record.Texts("clock"),
 		Time: time.UnixMilli(record.Number("time")), Value: prefix{record.Text("value"), length},
+		IsIncremented: record.Number("incremented") > 0,
 	}
 	if v.Type == typeString {
 		v.URL = valueURL(query, url.Values{"version": {v.Dot}})

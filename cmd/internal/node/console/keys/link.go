@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/console/frame"
 )
@@ -27,8 +29,13 @@ type prefix struct {
 // IsCut reports whether the string is longer than Text.
 func (p prefix) IsCut() bool { return int64(len(p.Text)) < p.Length }
 
-// cutTo returns at most limit bytes of the prefix.
-func (p prefix) cutTo(limit int) prefix { return prefix{p.Text[:min(len(p.Text), limit)], p.Length} }
+// cutTo returns at most limit bytes of the prefix, and cuts no character in two.
+func (p prefix) cutTo(limit int) prefix {
+	if p.Text = p.Text[:min(len(p.Text), limit)]; p.IsCut() {
+		p.Text = frame.TrimPartialRune(p.Text)
+	}
+	return p
+}
 
 func wholeString(s string) prefix { return prefix{s, int64(len(s))} }
 
@@ -93,6 +100,7 @@ func pageURL(page string, db uint8, query url.Values) string {
 }
 
 // A pattern is a glob, in which a user may write bytes as the console shows them: \xff, \n, \u202e.
+// Before any other letter, a backslash is itself, as in App\Models*.
 
 // globCharacters have a meaning in a glob, unless a backslash precedes them.
 const globCharacters = `*?[]\`
@@ -111,7 +119,7 @@ func escapeGlob(s string) string {
 
 // patternOf returns the pattern that matches only s.
 func patternOf(s string) string {
-	return strings.NewReplacer("*", `\*`, "?", `\?`, "[", `\[`, "]", `\]`).Replace(frame.Text(s))
+	return strings.NewReplacer("*", `\*`, "?", `\?`, "[", `\[`, "]", `\]`).Replace(frame.Escape(s))
 }
 
 // parsePattern returns the glob for a pattern. If the pattern has no wildcard, exact is set, and
@@ -139,7 +147,9 @@ func cutEscape(pattern string) (literal, rest string, escaped bool) {
 		return pattern[:1], pattern[1:], false
 	}
 	c, isRune, rest, err := strconv.UnquoteChar(pattern, '"')
-	switch {
+	switch next, _ := utf8.DecodeRuneInString(pattern[1:]); {
+	case err != nil && unicode.IsLetter(next):
+		return pattern[:1], pattern[1:], true
 	case err != nil:
 		return pattern[1:2], pattern[2:], true
 	case isRune:

@@ -27,7 +27,7 @@ func TestPatternOfAKeyMatchesIt(t *testing.T) {
 func TestParsePattern(t *testing.T) {
 	t.Parallel()
 	for pattern, want := range map[string]string{
-		`user:*`: `user:*`, `a?[b-d]`: `a?[b-d]`, `\x2a*`: `\**`, `\xff?`: "\xff?", `\q*`: `q*`, `*\`: `*\`,
+		`user:*`: `user:*`, `a?[b-d]`: `a?[b-d]`, `\x2a*`: `\**`, `\xff?`: "\xff?", `App\Models\User*`: `App\\Models\\User*`, `*\`: `*\`,
 	} {
 		if glob, _, exact := parsePattern(pattern); glob != want || exact {
 			t.Errorf("%q is the glob %q, want %q; exact: %v", pattern, glob, want, exact)

@@ -17,7 +17,7 @@ var templates embed.FS
 // Pages returns the pages, in the order of the menu.
 func Pages() []frame.Page {
 	parse := func(name string) *template.Template {
-		return frame.Parse(templates, template.FuncMap{"lines": textWithLines, "join": strings.Join}, name, "parts.html")
+		return frame.Parse(templates, template.FuncMap{"join": strings.Join}, name, "parts.html")
 	}
 	return []frame.Page{
 		{Path: "/keys", Title: "Keys", Menu: "Keys", Template: parse("search.html"), Load: loadSearch},
@@ -31,15 +31,6 @@ func Pages() []frame.Page {
 			Load: loadLargestKeys, Refresh: 10 * time.Second,
 		},
 	}
-}
-
-// textWithLines is [frame.Text] for a value whose line breaks are to be seen as such.
-func textWithLines(s string) string {
-	lines := strings.Split(s, "\n")
-	for i := range lines {
-		lines[i] = frame.Text(lines[i])
-	}
-	return strings.Join(lines, "\n")
 }
 
 // selectDatabase makes the request's commands run in the database that its parameter db names.

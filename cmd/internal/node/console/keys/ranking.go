@@ -13,6 +13,7 @@ const rankedKeys = 50
 // ranking is the data of hot.html and largest.html.
 type ranking struct {
 	Keys       []rankedKey
+	Site       string   // that it covers; "": the whole cluster
 	Highest    int64    // of the keys' weights
 	Unanswered string   // which nodes are left out, and why
 	Scanning   []string // the nodes that have not looked at all of their keys yet
@@ -44,7 +45,7 @@ func loadRanking(r *frame.Request, subcommand string, weightOf func(report.Recor
 	if err != nil {
 		return nil, err
 	}
-	p := &ranking{Unanswered: frame.DescribeUnanswered(reply), Scanning: reply.Texts("scanning")}
+	p := &ranking{Site: r.Site, Unanswered: frame.DescribeUnanswered(reply), Scanning: reply.Texts("scanning")}
 	for i, key := range reply.Records("keys") {
 		db := uint8(key.Number("db"))
 		link := linkToKey(db, prefix{key.Text("key"), key.Number("key-length")})

@@ -91,11 +91,13 @@ type searchPage struct {
 	Types         []string
 	DB, Databases int
 
-	Found []foundKey
+	HasFailed bool // then the page has only its form
+	Found     []foundKey
 	// Missing is the key that a pattern without wildcards names, if there is no such key. Wider is
 	// then the search for keys that contain it.
 	Missing *keyLink
 	Wider   string
+	Doubt   *finding // why Missing may exist all the same
 	// First and Next are the addresses of the first and the next part of the search, if there are any.
 	First, Next string
 	Percent     int // of the slots, those before Next
@@ -117,30 +119,58 @@ func loadSearch(r *frame.Request) (any, error) {
 	if p.Type != "" && !slices.Contains(p.Types, p.Type) {
 		return nil, frame.BadRequest("The type must be one of " + strings.Join(p.Types, ", ") + ".")
 	}
-	glob, key, exact := parsePattern(p.Match)
-	if exact && p.Match != "" && r.Check("DPEEK", key) == nil {
-		return p, p.findKey(r, key)
+	if err := p.search(r); err != nil {
+		p.HasFailed = true
+		return p, frame.Incomplete{Cause: err}
 	}
-	return p, p.findMatches(r, glob)
+	return p, nil
 }
 
-// findKey looks one key up, which needs no scan.
+// search takes the user's text both for a key's name and for a pattern, as a name may have brackets or backslashes.
+// A pattern without wildcards needs no scan.
+func (p *searchPage) search(r *frame.Request) error {
+	glob, key, exact := parsePattern(p.Match)
+	mayLookUp := func(key string) bool { return p.Match != "" && r.Check("DPEEK", key) == nil }
+	var names []string
+	if mayLookUp(p.Match) {
+		names = append(names, p.Match)
+	}
+	if exact = exact && mayLookUp(key); exact && key != p.Match {
+		names = append(names, key)
+	}
+	if r.Query.Get("cursor") == "" || exact {
+		for _, name := range names {
+			if err := p.findKey(r, name); err != nil {
+				return err
+			}
+		}
+	}
+	if !exact {
+		return p.findMatches(r, glob, names)
+	}
+	if len(p.Found) == 0 {
+		p.Missing, p.Wider = new(linkToKey(r.DB, wholeString(key))), p.searchURL("*"+patternOf(key)+"*", "")
+	}
+	return nil
+}
+
+// findKey looks one key up.
 func (p *searchPage) findKey(r *frame.Request, key string) error {
 	reply, err := r.Record("DPEEK", key)
 	if err != nil {
 		return err
 	}
-	link, typ := linkToKey(r.DB, wholeString(key)), reply.Text("type")
-	if typ != typeNone && typ == cmp.Or(p.Type, typ) {
-		p.Found = []foundKey{{link, ring.Slot([]byte(key))}}
-	} else {
-		p.Missing, p.Wider = &link, p.searchURL("*"+p.Match+"*", "")
+	switch found := newKeyPage(key, r.DB, reply, url.Values{}); found.Type {
+	case typeNone:
+		p.Doubt = cmp.Or(p.Doubt, findDoubt(found))
+	case cmp.Or(p.Type, found.Type):
+		p.Found = append(p.Found, foundKey{linkToKey(r.DB, wholeString(key)), ring.Slot([]byte(key))})
 	}
 	return nil
 }
 
-// findMatches scans from the request's cursor on.
-func (p *searchPage) findMatches(r *frame.Request, glob string) error {
+// findMatches scans from the request's cursor on. It leaves out the keys that the search's first page has looked up.
+func (p *searchPage) findMatches(r *frame.Request, glob string, lookedUp []string) error {
 	s := scan{request: r, pattern: glob, typ: p.Type, cursor: r.Query.Get("cursor")}
 	if s.cursor != "" {
 		p.First = p.searchURL(p.Match, "")
@@ -150,7 +180,9 @@ func (p *searchPage) findMatches(r *frame.Request, glob string) error {
 			return err
 		}
 		for _, key := range keys {
-			p.Found = append(p.Found, foundKey{linkToScannedKey(r.DB, key, s.cursor), ring.Slot([]byte(key))})
+			if !slices.Contains(lookedUp, key) {
+				p.Found = append(p.Found, foundKey{linkToScannedKey(r.DB, key, s.cursor), ring.Slot([]byte(key))})
+			}
 		}
 		if len(p.Found) >= keysPerPage {
 			break

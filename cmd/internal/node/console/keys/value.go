@@ -24,7 +24,8 @@ type element struct {
 	Index   int64  // from 0
 	Label   string // a score, or the ID of a stream's entry
 	Strings []prefix
-	Omitted int64 // the number of further strings
+	Omitted int64  // the number of further strings
+	Expires string // of a hash's field; "": it has no expiry of its own
 }
 
 // Pairs returns the names and values of a stream's entry.
@@ -42,6 +43,9 @@ func newValuePage(record report.Record, query url.Values) *valuePage {
 	}
 	for i, el := range record.Records("elements") {
 		e := element{Index: from + int64(i), Label: el.Text("label"), Omitted: el.Number("omitted")}
+		if ttl := el.Number("pttl"); ttl > 0 {
+			e.Expires = describeExpiry(ttl)
+		}
 		for _, s := range el.Records("strings") {
 			e.Strings = append(e.Strings, prefix{s.Text("value"), s.Number("length")})
 		}

@@ -17,6 +17,14 @@ type backupsPage struct {
 	Members  []backupMember
 	Runner   *backupMember // has a backup in progress
 	Failures []backupFailure
+	Dumps    []dumpFile
+	Site     string // that it covers; "": the whole cluster
+}
+
+// dumpFile is the file that SAVE and BGSAVE write at a node with --save-to.
+type dumpFile struct {
+	Node, File string
+	Written    *moment // nil: not yet
 }
 
 type backup struct {
@@ -46,7 +54,7 @@ func loadBackups(r *frame.Request) (any, error) {
 		return nil, err
 	}
 	now := time.UnixMilli(reply.Number("now"))
-	p := backupsPage{Problems: reply.Texts("problems"), Count: reply.Number("count"), Last: newBackup(reply.Record("last"), now)}
+	p := backupsPage{Site: r.Site, Problems: reply.Texts("problems"), Count: reply.Number("count"), Last: newBackup(reply.Record("last"), now)}
 	if next := reply.Number("next"); next > 0 {
 		p.Next = time.UnixMilli(next)
 		p.NextIn = max(p.Next.Sub(now).Round(time.Second), 0)
@@ -62,6 +70,9 @@ func loadBackups(r *frame.Request) (any, error) {
 	}
 	for _, f := range reply.Records("failures") {
 		p.Failures = append(p.Failures, backupFailure{f.Text("node"), f.Text("reason"), momentAt(f.Number("ended"), now), f.Number("count")})
+	}
+	for _, d := range reply.Records("dumps") {
+		p.Dumps = append(p.Dumps, dumpFile{d.Text("node"), d.Text("file"), momentAt(d.Number("written"), now)})
 	}
 	return p, nil
 }

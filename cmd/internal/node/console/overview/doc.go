@@ -2,6 +2,6 @@
 // picture, the cluster's rate and latency, and the nodes.
 //
 // Its findings are those of `dynaring cluster status`, from package report. It must never judge
-// the cluster by rules of its own, and never ask the cluster more often because more consoles are
-// open.
+// the cluster by rules of its own, show a user the findings of another, or ask the cluster more
+// often because a user has more consoles open.
 package overview

@@ -6,10 +6,12 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/console/ringchart"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/cmd/internal/node/workload"
 )
 
 const (
@@ -23,20 +25,38 @@ const (
 type node struct {
 	report.Node
 	Self    bool
-	Console string  // the URL of its console; "": it has none, or it is this node
-	Percent float64 // of the slots that it takes over, how many it has
+	Console string   // the URL of its console; "": it has none, or it is this node
+	Percent float64  // of the slots that it takes over, how many it has
+	Process *process // nil: it has not answered
 	Colour  int
 	Shape   ringchart.Shape
 
 	LabelRemarks []string // the lines below its name
 }
 
+// process is a node's current run.
+type process struct {
+	Started   time.Time
+	Uptime    time.Duration
+	Restarted bool // the node was down before
+}
+
+// processOf returns a node's process, from a reading of the traffic; nil if that leaves the node out.
+func processOf(name string, traffic workload.Traffic) *process {
+	at := slices.IndexFunc(traffic.Nodes, func(n workload.NodeTraffic) bool { return n.Name == name })
+	if at < 0 {
+		return nil
+	}
+	n := traffic.Nodes[at]
+	return &process{time.UnixMilli(n.Started), max(time.Duration(n.Uptime)*time.Millisecond, time.Second).Round(time.Second), n.Restarted}
+}
+
 // newNodes returns the members by zone and name.
-func newNodes(s report.Status) []node {
+func newNodes(s report.Status, traffic workload.Traffic) []node {
 	var nodes []node
 	for i, n := range s.Nodes() {
 		m := s.Members[i]
-		next := node{Node: n, Self: n.Name == s.Self}
+		next := node{Node: n, Self: n.Name == s.Self, Process: processOf(n.Name, traffic)}
 		next.Percent = math.Round(100 * float64(max(m.Pulled, 0)) / float64(max(n.Incoming, 1)))
 		if m.HTTPAddr != "" && !next.Self {
 			next.Console = "//" + m.HTTPAddr + "/"

@@ -14,17 +14,19 @@ import (
 const (
 	// refreshInterval is how often a browser asks for the page.
 	refreshInterval = 2 * time.Second
-	// maxAge is how long all browsers are shown the same view.
+	// maxAge is how long all browsers of a user are shown the same view.
 	maxAge = 1500 * time.Millisecond
 )
 
 //go:embed *.html
 var templates embed.FS
 
-// overview loads the page.
+// overview loads the page. Each user has a view of their own, because DCLUSTER STATUS names only the keys
+// that its user may read. The traffic is shared, so that all users see the same charts.
 type overview struct {
-	shared  frame.Shared[*view]
-	traffic trafficHistory // only shared's load function uses it
+	views   frame.Shared[*view]
+	traffic frame.Shared[measuredTraffic]
+	history trafficHistory // only traffic's load function uses it
 }
 
 // Pages returns the overview.
@@ -42,21 +44,22 @@ func (o *overview) load(r *frame.Request) (any, error) {
 			return nil, err
 		}
 	}
-	return o.shared.Get(r, maxAge, o.askCluster)
+	return o.views.Get(r, maxAge, o.askCluster)
 }
 
 // askCluster runs the commands at the same time, as a frozen member delays each by its timeout.
 func (o *overview) askCluster(r *frame.Request) (*view, error) {
 	var status report.Status
 	var ranges []ringchart.Range
+	var traffic measuredTraffic
 	var g errgroup.Group
 	g.Go(func() (err error) { status, err = askStatus(r); return err })
 	g.Go(func() (err error) { ranges, err = askRing(r); return err })
-	g.Go(func() error { return o.traffic.update(r) })
+	g.Go(func() (err error) { traffic, err = o.traffic.GetForAllUsers(r, maxAge, o.history.update); return err })
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	return newView(status, ranges, &o.traffic), nil
+	return newView(status, ranges, traffic), nil
 }
 
 func askStatus(r *frame.Request) (report.Status, error) {

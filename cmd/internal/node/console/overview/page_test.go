@@ -23,6 +23,7 @@ type fakeCluster struct {
 	ranges    []any
 	started   time.Time
 	forbidden bool
+	siblings  []any
 	silent    []string     // the nodes that do not report their traffic
 	asked     atomic.Int64 // for its status
 }
@@ -47,7 +48,7 @@ func (c *fakeCluster) Run(_ context.Context, _ uint8, args [][]byte) []byte {
 	switch uptime := time.Since(c.started).Milliseconds(); string(args[1]) {
 	case "STATUS":
 		c.asked.Add(1)
-		reply = proto.Map{"self", "n1", "n", 3, "r", 2, "w", 2, "members", c.members, "sites", c.sites, "cut-links", c.cutLinks}
+		reply = proto.Map{"self", "n1", "n", 3, "r", 2, "w", 2, "members", c.members, "sites", c.sites, "cut-links", c.cutLinks, "siblings", c.siblings}
 	case "TRAFFIC":
 		reply = proto.Map{"unanswered", c.silent, "bounds", []any{2000}, "nodes", []any{
 			proto.Map{"name", "n1", "started", 1, "uptime", uptime, "commands", uptime, "buckets", []any{uptime, 0}},
@@ -58,7 +59,12 @@ func (c *fakeCluster) Run(_ context.Context, _ uint8, args [][]byte) []byte {
 
 func render(t *testing.T, p frame.Page, c *fakeCluster) string {
 	t.Helper()
-	data, err := p.Load(&frame.Request{Context: t.Context(), Client: c})
+	return renderFor(t, frame.Rights{User: "default"}, p, c)
+}
+
+func renderFor(t *testing.T, rights frame.Rights, p frame.Page, c *fakeCluster) string {
+	t.Helper()
+	data, err := p.Load(&frame.Request{Context: t.Context(), Client: c, Rights: rights})
 	var html strings.Builder
 	if err == nil {
 		err = p.Template.Execute(&html, data)
@@ -172,13 +178,30 @@ func TestTheSharedViewIsOnlyForUsersWithPermission(t *testing.T) {
 	})
 }
 
+func TestEachUserGetsTheStatusOfTheirOwnRights(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p, c := Pages()[0], newFakeCluster(3, nil)
+		for key, rights := range map[string]frame.Rights{
+			"key-of-default": {User: "default", Digest: 1},
+			"key-of-viewer":  {User: "viewer", Digest: 1},
+			"key-of-changed": {User: "viewer", Digest: 2},
+		} {
+			c.siblings = []any{proto.Map{"key", key, "count", 70, "limit", 100}}
+			if html := renderFor(t, rights, p, c); !strings.Contains(html, key) {
+				t.Errorf("%v gets the view of another:\n%s", rights, html)
+			}
+		}
+	})
+}
+
 func TestHistoryIsBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var h trafficHistory
 		r := &frame.Request{Context: t.Context(), Client: newFakeCluster(1, nil)}
 		for range 2 * historyLength / refreshInterval {
-			if err := h.update(r); err != nil {
+			if _, err := h.update(r); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(refreshInterval)

@@ -32,22 +32,28 @@ type trafficHistory struct {
 	readAt  time.Time // of latest
 }
 
+// measuredTraffic is a copy of the history, which later updates leave alone.
+type measuredTraffic struct {
+	samples []sample
+	latest  workload.Traffic // the last reading
+}
+
 // update adds a sample, and drops those that are too old.
-func (h *trafficHistory) update(r *frame.Request) error {
+func (h *trafficHistory) update(r *frame.Request) (measuredTraffic, error) {
 	afterGap := time.Since(h.readAt) > maxSampleTime
 	if afterGap {
 		if err := h.readCounters(r); err != nil {
-			return err
+			return measuredTraffic{}, err
 		}
 		time.Sleep(firstSampleTime)
 	}
 	earlier := h.latest
 	if err := h.readCounters(r); err != nil {
-		return err
+		return measuredTraffic{}, err
 	}
 	h.samples = slices.DeleteFunc(h.samples, func(s sample) bool { return h.readAt.Sub(s.at) > historyLength })
 	h.samples = append(h.samples, sample{h.latest.Since(earlier), h.readAt, afterGap})
-	return nil
+	return measuredTraffic{slices.Clone(h.samples), h.latest}, nil
 }
 
 func (h *trafficHistory) readCounters(r *frame.Request) error {
@@ -59,7 +65,7 @@ func (h *trafficHistory) readCounters(r *frame.Request) error {
 	h.readAt = time.Now()
 	for _, n := range record.Records("nodes") {
 		h.latest.Nodes = append(h.latest.Nodes, workload.NodeTraffic{
-			Name: n.Text("name"), Started: n.Number("started"), Uptime: n.Number("uptime"),
+			Name: n.Text("name"), Started: n.Number("started"), Uptime: n.Number("uptime"), Restarted: n.Number("restarted") > 0,
 			Commands: n.Number("commands"), Errors: n.Number("errors"), Buckets: listOf[int64](n, "buckets"),
 		})
 	}

@@ -42,14 +42,14 @@ type totals struct {
 
 var tones = map[report.Severity]string{report.Healthy: "ok", report.Converging: "warn", report.ActionNeeded: "bad"}
 
-func newView(s report.Status, ranges []ringchart.Range, traffic *trafficHistory) *view {
+func newView(s report.Status, ranges []ringchart.Range, traffic measuredTraffic) *view {
 	s.Connection = connectionFlags(s)
 	found := s.Findings()
 	open := min(len(found), maxOpenFindings)
 	v := &view{
 		Tone: tones[found.Severity()], Verdict: found.Verdict(), Findings: found[:open], Folded: found[open:], Notes: s.Notes(),
 		N: s.N, R: s.R, W: s.W, Sites: s.SiteRows(),
-		Nodes: newNodes(s), Charts: []lineChart{rateChart(traffic.samples), latencyChart(traffic.samples)},
+		Nodes: newNodes(s, traffic.latest), Charts: []lineChart{rateChart(traffic.samples), latencyChart(traffic.samples)},
 		Uncharted: strings.Join(traffic.latest.Unanswered, ", "),
 	}
 	if len(found) == 0 {

@@ -99,6 +99,22 @@ function showOffline() {
   banner.hidden = false;
 }
 
+/** Says how old a page is that the user has paused. */
+function showPause() {
+  const seconds = Math.round((Date.now() - lastUpdate.getTime()) / 1000);
+  const age = seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`;
+  element("pause")?.setAttribute("aria-pressed", String(paused));
+  element("paused").textContent = `Paused. This page shows the state of ${lastUpdate.toLocaleTimeString()}, ${age} ago.`;
+  element("paused").hidden = !paused;
+}
+
+/** Pauses the updates, or resumes them. The banner stays until the page is up to date. */
+async function togglePause() {
+  paused = !paused;
+  if (!paused) await updatePage();
+  showPause();
+}
+
 /** Fetches the page again. A refusal is a page too: the login form, or what the node waits for. */
 async function updatePage() {
   try {
@@ -118,7 +134,8 @@ async function updatePage() {
 async function keepPageUpdated() {
   for (let wait; (wait = Number(element("main").dataset.refresh)) > 0; ) {
     await new Promise((resolve) => setTimeout(resolve, wait));
-    if (!paused && !document.hidden) await updatePage();
+    if (paused) showPause();
+    else if (!document.hidden) await updatePage();
   }
 }
 
@@ -134,7 +151,7 @@ function toggleTheme() {
 document.addEventListener("click", (event) => {
   const button = event.target instanceof Element ? event.target.closest("button") : null;
   if (button?.id === "theme") toggleTheme();
-  if (button?.id === "pause") button.setAttribute("aria-pressed", String((paused = !paused)));
+  if (button?.id === "pause") togglePause();
 });
 document.addEventListener("DOMContentLoaded", keepPageUpdated);
 
