@@ -22,9 +22,13 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []            # names of Secrets
 
-# The release that you upgrade from (--compatible-with), in quotes, such as "0.13". While it is set,
-# `helm rollback` can take the upgrade back. Set it to "" to finish the upgrade.
+# The release that you upgrade from (--compatible-with), in quotes, such as "0.14". While it is set,
+# you can go back to that release. Set it to "" to finish the upgrade.
 compatibleWith: ""
+
+# An upgrade is refused if it would scale down, change the release, finish a held upgrade, replace a secret, or
+# turn off TLS, a login or backups. The refusal lists the changes, and gives the code that confirms them, once.
+confirm: ""
 
 # The name of the StatefulSet and of the clients' Service. Default: the release's name, with
 # "-dynaring" unless it contains that.
@@ -68,7 +72,7 @@ persistentVolumeClaimRetentionPolicy:
 # More flags of `dynaring serve`, without their dashes; a list repeats a flag. Secrets (see `auth`
 # and `extraEnv`) and the flags that the chart sets itself are refused. For example:
 #   durability: interval
-#   max-data: 8gb  # taken once: later, CONFIG SET changes it
+#   max-data: 8gb  # a changed value counts, unless CONFIG SET has replaced the previous one
 #   maxmemory-policy: allkeys-lru
 #   redis-config: ["notify-keyspace-events Ex"]
 config: {}
@@ -79,8 +83,8 @@ auth:
   # The password of the generated Secret. Default: a random one. The manual says how to change it.
   password: ""
   # A Secret with the keys `password` and `cluster-secret`, and `cluster-secret-also` during a
-  # rotation. Restart the pods after changing it. If it has only a password, the cluster secret is
-  # that of the generated Secret.
+  # rotation. Restart the pods after changing it. If it has only a password, or does not exist at
+  # the installation, the cluster secret is generated. Running pods keep the one that they have.
   #
   # Without it, `helm install` generates a Secret, which upgrades and `helm uninstall` keep.
   # Argo CD and `helm template` cannot read that back, so they need an existing Secret. (The
@@ -135,7 +139,7 @@ tls:
     transition: false
 
 http:
-  # Puts metrics and profiles (port 8379) behind the users, and behind the clients' TLS if it is on.
+  # Puts the metrics (port 8379) behind the users too, and that port behind the clients' TLS if it is on.
   auth: false
 
 # Scheduled backups are on if one of `s3.url` and `existingClaim` is set.
@@ -185,7 +189,7 @@ podDisruptionBudget:
 minReadySeconds: 15
 
 # Lets `helm upgrade` begin while a member is down, although clients may then get NOQUORUM during each
-# restart. --reuse-values keeps it: set it to false again in the next upgrade.
+# restart. Give it with --set, for one upgrade.
 skipPreflight: false
 
 serviceAccount:

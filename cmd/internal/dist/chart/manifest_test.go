@@ -58,6 +58,12 @@ type podTemplate struct {
 type container struct {
 	Args  []string
 	Image string
+	Env   []struct {
+		Name      string
+		ValueFrom struct {
+			SecretKeyRef struct{ Name string } `yaml:"secretKeyRef"`
+		} `yaml:"valueFrom"`
+	}
 	Ports []struct {
 		Name          string
 		ContainerPort int `yaml:"containerPort"`
@@ -73,6 +79,16 @@ func (c container) portNumber(name string) int {
 		}
 	}
 	return 0
+}
+
+// secretOf returns the name of the Secret from which a variable comes.
+func (c container) secretOf(variable string) string {
+	for _, e := range c.Env {
+		if e.Name == variable {
+			return e.ValueFrom.SecretKeyRef.Name
+		}
+	}
+	return ""
 }
 
 func selects(service object, p podTemplate) bool {
@@ -109,7 +125,7 @@ func (m manifest) nodeContainer() container {
 func runHelm(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	cmd := exec.Command(testenv.Need(t, "helm"), args...)
-	cmd.Env = append(os.Environ(), "KUBECONFIG="+os.DevNull)
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+os.DevNull, "KUBECACHEDIR="+t.TempDir())
 	output, err := cmd.Output()
 	if exit, failed := errors.AsType[*exec.ExitError](err); failed {
 		output = append(output, exit.Stderr...)
@@ -124,6 +140,11 @@ func render(t *testing.T, flags ...string) manifest {
 	if err != nil {
 		t.Fatalf("helm template %v: %v\n%s", flags, err, output)
 	}
+	return parseManifest(t, output)
+}
+
+func parseManifest(t *testing.T, output string) manifest {
+	t.Helper()
 	m := manifest{}
 	for documents := yaml.NewDecoder(strings.NewReader(output)); ; {
 		var o object

@@ -159,10 +159,15 @@ func TestServicesLeadToTheNodes(t *testing.T) {
 	}
 }
 
-func TestHookPrecedesUpgradesAndRollbacks(t *testing.T) {
+func TestOnlyAnUpgradeMakesNodesLeave(t *testing.T) {
 	t.Parallel()
-	if got := render(t).scaleDown().Metadata.Annotations["helm.sh/hook"]; got != "pre-upgrade,pre-rollback" {
-		t.Errorf("the hook runs at %q", got)
+	m := render(t)
+	for hook, want := range map[string]string{"scale-down": "pre-upgrade", "rollback": "pre-rollback", "release": "pre-upgrade,pre-rollback"} {
+		job := m["Job/dynaring-"+hook]
+		events, args := job.Metadata.Annotations["helm.sh/hook"], job.Spec.Template.Spec.Containers[0].Args
+		if events != want || slices.Contains(args, "--yes") != (hook == "scale-down") {
+			t.Errorf("%s runs %q at %s", hook, args, events)
+		}
 	}
 }
 
@@ -171,10 +176,8 @@ func TestPreflightPrecedesUpgradesUnlessSkipped(t *testing.T) {
 	if got := render(t).preflight().Metadata.Annotations; got["helm.sh/hook"] != "pre-upgrade" || got["helm.sh/hook-weight"] != "-1" {
 		t.Errorf("its annotations are %v", got)
 	}
-	for _, values := range []string{"skipPreflight=true", "image.tag=0.9.0"} {
-		if m := render(t, "--set="+values); m.preflight().Kind != "" || m.scaleDown().Kind == "" {
-			t.Errorf("%s must leave out the preflight hook alone", values)
-		}
+	if m := render(t, "--set=skipPreflight=true"); m.preflight().Kind != "" || m.scaleDown().Kind == "" {
+		t.Error("skipPreflight must leave out the preflight hook alone")
 	}
 }
 
@@ -199,17 +202,13 @@ func TestValuesBecomeFlags(t *testing.T) {
 	}
 }
 
-// Without the value there is no such flag, which an image of 0.13.0 would refuse.
 func TestCompatibleWith(t *testing.T) {
 	t.Parallel()
-	if args := render(t, "--set=compatibleWith=0.13").nodeContainer().Args; !slices.Contains(args, "--compatible-with=0.13") {
+	if args := render(t, "--set=compatibleWith=0.14").nodeContainer().Args; !slices.Contains(args, "--compatible-with=0.14") {
 		t.Errorf("with the value: %q", args)
 	}
 	if args := render(t).nodeContainer().Args; strings.Contains(strings.Join(args, " "), "compatible-with") {
 		t.Errorf("without the value: %q", args)
-	}
-	if output, err := runHelm(t, "template", chartDir, "--set=compatibleWith=0.13,image.tag=0.13.0"); err == nil || !strings.Contains(output, "to go back") {
-		t.Errorf("an image that refuses the flag gets it: %v\n%s", err, output)
 	}
 	if output, err := runHelm(t, "template", chartDir, "--set=compatibleWith=latest"); err == nil || !strings.Contains(output, "compatibleWith") {
 		t.Errorf("with a value that is no release: %v, %q", err, output)
@@ -294,16 +293,11 @@ func TestCPULimit(t *testing.T) {
 	}
 }
 
-// A hook must give an image only commands that it is known to have.
-func TestCheckFitsTheImage(t *testing.T) {
+func TestCheckHookGetsTheFlags(t *testing.T) {
 	t.Parallel()
-	for tag, want := range map[string]string{"": "check", "v1.2.3-mine": "check", "0.13.0": "serve", "a1b2c3": "serve"} {
-		m := render(t, "--set=config.durability=one,image.tag="+tag)
-		args := m["Job/dynaring-check"].Spec.Template.Spec.Containers[0].Args
-		_, checksRollbacks := m["Job/dynaring-rollback"]
-		if args[0] != want || !slices.Contains(args, "--durability=one") || slices.Contains(args, "--help") == checksRollbacks || checksRollbacks != (want == "check") {
-			t.Errorf("with the tag %q, the hook runs %q, and the one for rollbacks exists: %v", tag, args, checksRollbacks)
-		}
+	args := render(t, "--set=config.durability=one,image.tag=latest")["Job/dynaring-check"].Spec.Template.Spec.Containers[0].Args
+	if args[0] != "check" || !slices.Contains(args, "--durability=one") {
+		t.Errorf("the hook runs %q", args)
 	}
 }
 

@@ -28,7 +28,6 @@ func TestChangesThatCannotWorkAreRefused(t *testing.T) {
 		r.wantRefusal("config.durabilty=interval", "did you mean --durability?")
 		r.wantRefusal("config.w=4", "--w 4")
 		r.wantRefusal("extraEnv[0].name=DYNARING_DURABILITY,extraEnv[0].value=never", "durability")
-		r.wantRefusal("image.tag=0.12.0", "restore a backup")
 		r.wantRefusal("persistence.enabled=false", "install a new release")
 		r.wantRefusal("copies=2", "cannot be changed")
 	})
@@ -75,7 +74,7 @@ func TestHooksWithoutACluster(t *testing.T) {
 	r := newRelease(t)
 	r.helm("install dynaring " + chart + " --set '" + small + ",replicas=4,resources.requests.memory=900Gi'") // no pod fits a machine
 	r.helm("upgrade dynaring " + chart + " --reuse-values --set cacheMiB=128")
-	if output, err := r.tryHelm("upgrade dynaring " + chart + " --reuse-values --set replicas=3 --timeout 30s"); err == nil {
+	if output, err := r.tryHelm("upgrade dynaring " + chart + " --reuse-values --timeout 30s --set replicas=3," + r.confirmationOf("replicas=3")); err == nil {
 		t.Errorf("a scale-down: %s", output)
 	}
 	if replicas := r.get("statefulset dynaring", "{.spec.replicas}"); replicas[0] != "4" {

@@ -13,12 +13,12 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/dist/lab"
 )
 
-// BullMQ loses no job through an upgrade from the previous release with its values unchanged, a rollback, drained
+// BullMQ loses no job through a held upgrade from the previous release with its other values unchanged, a rollback, drained
 // machines and a cut link.
 func TestJobs(t *testing.T) {
 	r := newReleaseAlone(t)
 	r.helmProgram = lab.Path("tools/helm3/bin/helm")
-	r.installChart(lab.PreviousChart(), small+","+allPorts+",global.storageClass=ignored-so-far")
+	r.installChart(lab.PreviousChart(), small+","+allPorts)
 	r.writeAtAllPorts()
 	q := jobQueue{r, filepath.Join(t.TempDir(), "jobs")}
 	stops := []func(){q.start("first"), q.start("second")}
@@ -29,7 +29,7 @@ func TestJobs(t *testing.T) {
 	}
 	// Pods of the previous release send cluster clients to stale names.
 	withPrevious := func(name string, do func()) { r.outage(name, do) }
-	step(withPrevious, "upgrade", func() { r.upgrade("") })
+	step(withPrevious, "upgrade", func() { r.upgrade("compatibleWith=" + r.releaseOfChart(lab.PreviousChart())) })
 	step(withPrevious, "roll back", func() { r.rollBack(1) })
 	step(withPrevious, "roll forward", func() { r.rollBack(2) })
 	step(r.planned, "cut a link", r.cutLink)

@@ -30,6 +30,17 @@ func TestSpreadWithoutZones(t *testing.T) {
 	}
 }
 
+// A machine that takes no pods, as a control plane, must not limit each of the others to one.
+func TestSpreadBesideATaintedMachine(t *testing.T) {
+	r := newReleaseAlone(t)
+	r.kubectl("taint node m3 reserved:NoSchedule")
+	defer r.kubectl("taint node m3 reserved-")
+	r.install("spread.hosts=DoNotSchedule,spread.zones=DoNotSchedule")
+	if machines := slices.Compact(slices.Sorted(slices.Values(r.ofPods("spec.nodeName")))); !slices.Equal(machines, []string{"m1", "m2"}) {
+		t.Errorf("the pods are on %v", machines)
+	}
+}
+
 func TestDeadMachine(t *testing.T) {
 	r := newReleaseAlone(t)
 	r.install(allPorts)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -36,6 +37,7 @@ type release struct {
 	t               *testing.T
 	name, namespace string
 	helmProgram     string
+	chart           string // of upgrades
 	relay           string // see dial
 
 	password string
@@ -78,7 +80,7 @@ func newReleaseIn(t *testing.T, namespace string) *release {
 	if !lab.IsOn() {
 		t.Skip("make test-kubernetes runs it")
 	}
-	r := &release{t: t, name: "dynaring", namespace: namespace, helmProgram: "helm"}
+	r := &release{t: t, name: "dynaring", namespace: namespace, helmProgram: "helm", chart: chart}
 	r.kubectl("create namespace " + namespace)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -178,26 +180,61 @@ func (r *release) installChart(folder, values string) {
 }
 
 func (r *release) tryUpgrade(values string) (string, error) {
-	return r.tryHelm(fmt.Sprintf("upgrade %s %s --reuse-values --wait --timeout %v --set '%s'", r.name, chart, patience, values))
+	return r.tryHelm(fmt.Sprintf("upgrade %s %s --reuse-values --wait --timeout %v --set '%s'", r.name, r.chart, patience, values))
 }
 
 // upgrade returns the notes that Helm prints.
 func (r *release) upgrade(values string) string { r.t.Helper(); return r.must(r.tryUpgrade(values)) }
 
-func (r *release) rollBack(revision int) {
+// confirmationOf tries an upgrade that needs a confirmation, and returns the value that the refusal names.
+func (r *release) confirmationOf(values string) string {
 	r.t.Helper()
-	r.helm(fmt.Sprintf("rollback %s %d --wait --timeout %v", r.name, revision, patience))
+	output, _ := r.tryUpgrade(values)
+	match := regexp.MustCompile(`repeat it with --set (\S+)\. `).FindStringSubmatch(output)
+	if match == nil {
+		r.t.Fatalf("%s: no confirmation is asked for:\n%s", values, output)
+	}
+	return match[1]
 }
 
-// wantRefusal tries an upgrade that must fail with a text, in Helm's error or in a hook's log, before it replaces any pod.
+func (r *release) upgradeConfirmed(values string) {
+	r.t.Helper()
+	r.upgrade(values + "," + r.confirmationOf(values))
+}
+
+func (r *release) tryRollback(revision int) (string, error) {
+	return r.tryHelm(fmt.Sprintf("rollback %s %d --wait --timeout %v", r.name, revision, patience))
+}
+
+func (r *release) rollBack(revision int) { r.t.Helper(); r.must(r.tryRollback(revision)) }
+
 func (r *release) wantRefusal(values, text string) {
 	r.t.Helper()
+	r.wantFailure(text, func() (string, error) { return r.tryUpgrade(values) })
+}
+
+// wantRefusedRollback tries a rollback that a hook must refuse. Helm leaves that pending, until a rollback to the
+// revision that runs, which must be the last one.
+func (r *release) wantRefusedRollback(revision int, text string) {
+	r.t.Helper()
+	r.wantFailure(text, func() (string, error) { return r.tryRollback(revision) })
+	r.helm("rollback " + r.name)
+}
+
+// wantFailure tries a change that must fail with a text, in Helm's error or in a hook's log, before it replaces any pod.
+func (r *release) wantFailure(text string, change func() (string, error)) {
+	r.t.Helper()
 	before := fmt.Sprint(r.ofPods("metadata.uid"))
-	output, err := r.tryUpgrade(values)
+	output, err := change()
 	logs, _ := r.tryKubectl("logs -l app.kubernetes.io/component=hook")
 	if err == nil || !strings.Contains(output+logs, text) || fmt.Sprint(r.ofPods("metadata.uid")) != before {
-		r.t.Fatalf("%s: want a refusal with %q that leaves the pods alone, got %v\n%s\n%s", values, text, err, output, logs)
+		r.t.Fatalf("want a refusal with %q that leaves the pods alone, got %v\n%s\n%s", text, err, output, logs)
 	}
+}
+
+func (r *release) releaseOfChart(folder string) string {
+	r.t.Helper()
+	return strings.TrimSpace(r.helm("show chart " + folder + " | sed -n 's/^appVersion: //p'"))
 }
 
 func (r *release) await(what string, attempt func() error) {

@@ -59,10 +59,12 @@ func TestScale(t *testing.T) {
 	r.install(allPorts)
 	r.writeAtAllPorts()
 	r.planned("scale to 5", func() { r.upgrade("replicas=5") })
-	r.planned("scale to 3", func() { r.upgrade("replicas=3") })
+	r.planned("scale to 3", func() { r.upgradeConfirmed("replicas=3") })
 	r.kubectl("wait --for=delete pod/dynaring-3 pod/dynaring-4 --timeout " + patience.String())
 	r.planned("roll back to 5, with the retained volumes", func() { r.rollBack(2) })
-	r.planned("roll back to 3", func() { r.rollBack(1) })
+	r.awaitInPod("cluster settled --busy --wait 60s")
+	r.wantRefusedRollback(1, "These would leave")
+	r.planned("scale to 3 again", func() { r.upgradeConfirmed("replicas=3") })
 	if status := r.awaitInPod("cluster status"); strings.Contains(status, "dynaring-3") {
 		t.Errorf("more than three members remain:\n%s", status)
 	}
@@ -98,7 +100,7 @@ func TestTwoSites(t *testing.T) {
 	west.awaitProbe(0, "cluster site add west")
 	east.write()
 	east.planned("add the site", func() {
-		east.awaitInPod("cluster site add west --nodes 2 --yes")
+		east.awaitInPod("cluster site add west --home none --nodes 2 --yes")
 		west.awaitReady(2)
 	})
 	keys := east.stopWriting()

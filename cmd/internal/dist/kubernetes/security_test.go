@@ -28,7 +28,7 @@ func TestPassword(t *testing.T) {
 	r.wantRefusal("auth.password=second", "Change the password")
 	r.applySecret("mine", map[string]string{"password": "second"})
 	const change = "auth.password=,auth.existingSecret=mine"
-	r.wantRefusal(change, "WRONGPASS")
+	r.wantRefusal(change+","+r.confirmationOf(change), "WRONGPASS")
 
 	r.write()
 	r.planned("add the new password", func() {
@@ -37,10 +37,8 @@ func TestPassword(t *testing.T) {
 	keys, old := r.stopWriting(), r.client(r.serviceHost())
 	r.password = "second"
 	r.write()
-	r.planned("replace the old password", func() {
-		r.upgrade(change)
-		check(t, r.client(r.serviceHost()).Do(t.Context(), "ACL", "SETUSER", "default", "<second").Err())
-	})
+	r.planned("replace the old password", func() { r.upgradeConfirmed(change) })
+	r.wantRefusedRollback(1, "WRONGPASS")
 	if err := old.Ping(t.Context()).Err(); err == nil || !strings.Contains(err.Error(), "WRONGPASS") {
 		t.Errorf("with the old password: %v", err)
 	}
@@ -60,7 +58,7 @@ func TestFamiliarValues(t *testing.T) {
 		"networkPolicy.enabled=true,livenessProbe.enabled=false,readinessProbe.periodSeconds=1",
 		"persistentVolumeClaimRetentionPolicy.enabled=true,persistentVolumeClaimRetentionPolicy.whenDeleted=Delete",
 		fmt.Sprintf("%[1]s.name=idle,%[1]s.image=%[2]s,%[1]s."+restricted, "sidecars[0]", lab.RelayImage),
-		fmt.Sprintf("%[1]s.name=first,%[1]s.image=%[2]s,%[1]s.args={version},%[1]s."+restricted, "initContainers[0]", imageOfChart(r)),
+		fmt.Sprintf("%[1]s.name=first,%[1]s.image=%[2]s,%[1]s.args={version},%[1]s."+restricted, "initContainers[0]", "dynaring:"+r.releaseOfChart(chart)),
 	}, ","))
 	r.write()
 	r.planned("restart", func() { r.upgrade("cacheMiB=128") })
@@ -72,10 +70,6 @@ func TestFamiliarValues(t *testing.T) {
 	}
 	r.helm("uninstall dynaring --wait")
 	r.kubectl("wait --for=delete pvc -l keep=no --timeout " + patience.String())
-}
-
-func imageOfChart(r *release) string {
-	return "dynaring:" + strings.TrimSpace(r.helm("show chart "+chart+" | sed -n 's/^appVersion: //p'"))
 }
 
 func TestCacheWithoutPasswordOrVolumes(t *testing.T) {

@@ -53,8 +53,8 @@ func TestGrownVolumes(t *testing.T) {
 	r.install("")
 	r.growClaims("50Gi")
 	r.write()
+	const orphan = "delete statefulset dynaring --cascade=orphan"
 	r.planned("change the size, and add a pod", func() {
-		const orphan = "delete statefulset dynaring --cascade=orphan"
 		if notes := r.upgrade(""); !strings.Contains(notes, orphan) {
 			t.Errorf("the notes do not warn:\n%s", notes)
 		}
@@ -65,6 +65,15 @@ func TestGrownVolumes(t *testing.T) {
 	if size := r.get("pvc data-dynaring-3", "{.spec.resources.requests.storage}"); size[0] != "50Gi" {
 		t.Errorf("the new pod has a volume of %s", size)
 	}
+	r.awaitInPod("cluster settled --busy --wait 60s")
+	r.wantRefusedRollback(1, "These would leave")
+	r.upgradeConfirmed("replicas=3")
+	r.kubectl("wait --for=delete pod/dynaring-3 --timeout " + patience.String())
+	r.planned("roll back to the old size", func() {
+		r.wantFailure("Forbidden", func() (string, error) { return r.tryRollback(1) })
+		r.kubectl(orphan)
+		r.rollBack(1)
+	})
 	r.verify()
 }
 

@@ -25,11 +25,6 @@ added is read with its default, as by dig.
 {{ include "dynaring.name" . }}-headless.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
-{{/* The StatefulSet as Kubernetes has it now, in JSON; empty before the installation, and under Argo CD. */}}
-{{- define "dynaring.live" -}}
-{{ lookup "apps/v1" "StatefulSet" .Release.Namespace (include "dynaring.name" .) | toJson }}
-{{- end }}
-
 {{- define "dynaring.serviceAccountName" -}}
 {{- $created := dig "create" true .Values.serviceAccount -}}
 {{ .Values.serviceAccount.name | default ($created | ternary (include "dynaring.name" .) "default") }}

@@ -14,25 +14,8 @@
 {{- regexFind "^([^/]*[.:][^/]*|localhost)/" .Values.image.repository -}}
 {{- end }}
 
-{{/* The release in an image's tag, as in 0.13.0; empty if the tag has none. */}}
+{{/* The release of an image, as in 0.15.0. If the tag names none, the whole tag or digest stands for it. */}}
 {{- define "dynaring.releaseOf" -}}
-{{- regexFind "^v?[0-9]+[.][0-9]+[.][0-9]+" . -}}
-{{- end }}
-
-{{/* Not empty if the image is known to have `dynaring check` and `preflight --release-only`. */}}
-{{- define "dynaring.hasChecks" -}}
-{{- with include "dynaring.releaseOf" (.Values.image.tag | default .Chart.AppVersion) -}}
-{{- if semverCompare ">=0.14.0" . }}yes{{ end -}}
-{{- end -}}
-{{- end }}
-
-{{/* Refuses to go back to an image that cannot open the data. From 0.14.0 on, a hook asks the program itself. */}}
-{{- define "dynaring.checkDowngrade" -}}
-{{- range include "dynaring.live" . | fromJson | dig "spec" "template" "spec" "containers" list -}}
-  {{- $from := include "dynaring.releaseOf" (.image | splitList ":" | last) | default "0.0.0" -}}
-  {{- $to := include "dynaring.releaseOf" $.Values.image.tag | default $.Chart.AppVersion -}}
-  {{- if and (eq .name "dynaring") (semverCompare ">=0.14.0" $from) (semverCompare "<0.13.0" $to) -}}
-    {{- fail (printf "%s cannot take the place of %s: to go back that far, restore a backup into a new cluster" $to $from) -}}
-  {{- end -}}
-{{- end -}}
+{{- $tag := splitList ":" . | last -}}
+{{- regexFind "^[0-9]+[.][0-9]+[.][0-9]+" (trimPrefix "v" $tag) | default $tag -}}
 {{- end }}

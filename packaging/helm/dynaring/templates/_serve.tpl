@@ -33,9 +33,6 @@ so that it never founds a cluster of its own.
 - --data-dir=/var/lib/dynaring/data
 - --cache={{ int .Values.cacheMiB }}MiB
 {{- with .Values.compatibleWith }}
-{{- if hasPrefix "0.13." (toString $.Values.image.tag) }}
-{{- fail "the image of 0.13 does not know compatibleWith: set it to \"\" to go back" }}
-{{- end }}
 - --compatible-with={{ . }}
 {{- end }}
 - --gossip-addr=0.0.0.0:7379

@@ -1,5 +1,5 @@
 {{- $flags := include "dynaring.flags" . | fromYamlArray }}
-{{- /* Stand-ins for what the pods take from Secrets. Older images cannot check, but do refuse a wrong flag before --help. */}}
+{{- /* Stand-ins for what the pods take from Secrets. */}}
 {{- $env := list (dict "name" "POD_NAME" "value" (print (include "dynaring.name" .) "-0")) (dict "name" "DYNARING_CLUSTER_SECRET" "value" "stand-in") }}
 {{- $hasFile := hasKey .Values.config "config" }}
 {{- range .Values.extraEnv }}
@@ -8,18 +8,14 @@
 {{- $env = append $env . }}
 {{- end }}
 {{- end }}
-{{- $args := concat (list "serve") $flags (list "--help") }}
-{{- if include "dynaring.hasChecks" . }}
-{{- $args = concat (list "check" "--skip-missing-files") $flags }}
-{{- end }}
+{{- $args := concat (list "check" "--skip-missing-files") $flags }}
 {{- /* The hook has neither a pod's configuration file nor all its variables. */}}
 {{- if not (or $hasFile (contains "$(" (toJson .Values.config))) }}
 # Refuses an upgrade to settings with which no pod would start.
 {{ include "dynaring.hook" (dict "root" . "name" "check" "events" "pre-upgrade" "weight" -2 "retries" 0 "args" $args "env" $env "isOffline" true) }}
 {{- end }}
-{{- if include "dynaring.hasChecks" . }}
 ---
-# Refuses a rollback to this revision if its release cannot open the data by then. A rollback runs
-# the hooks of the revision that it returns to.
-{{ include "dynaring.hook" (dict "root" . "name" "rollback" "events" "pre-rollback" "weight" -1 "retries" 0 "args" (list "cluster" "preflight" "--release-only" "--skip-unreachable")) }}
-{{- end }}
+{{- $events := empty .Values.skipPreflight | ternary "pre-upgrade,pre-rollback" "pre-rollback" }}
+# Refuses to go to this revision if its release cannot open the data by then, or if its password has been
+# revoked, which the pods would bring back. A rollback runs the hooks of the revision that it returns to.
+{{ include "dynaring.hook" (dict "root" . "name" "release" "events" $events "weight" -2 "retries" 0 "args" (list "cluster" "preflight" "--release-only" "--skip-unreachable")) }}

@@ -1,11 +1,11 @@
 {{- $name := include "dynaring.name" . }}
-{{- $args := list "cluster" "scale-down" $name (print "--replicas=" (int .Values.replicas)) "--yes" }}
+{{- $args := list "cluster" "scale-down" $name (print "--replicas=" (int .Values.replicas)) }}
 {{- /*
 An upgrade that deletes no pod must be able to mend a cluster that is down. After kubectl scale, there
 are more pods than the ConfigMap says.
 */}}
 {{- $live := include "dynaring.live" . | fromJson | dig "spec" "replicas" 0 }}
-{{- $noted := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-size") | dig "data" "replicas" 0 }}
+{{- $noted := include "dynaring.notedReplicas" . }}
 {{- if le (int $live) (max (int $noted) (int .Values.replicas)) }}
 {{- $args = append $args "--skip-unreachable" }}
 {{- end }}
@@ -13,6 +13,8 @@ are more pods than the ConfigMap says.
 {{- $env := list (dict "name" "DYNARING_CURRENT_REPLICAS" "valueFrom" $size) -}}
 # Makes the nodes leave whose pods the upgrade is about to delete, and waits until their data has
 # moved. Nothing else in the chart makes a node leave.
-#
-# It is part of every revision, because a rollback runs the hooks of the revision that it returns to.
-{{ include "dynaring.hook" (dict "root" . "name" "scale-down" "events" "pre-upgrade,pre-rollback" "weight" 0 "retries" 1 "args" $args "env" $env) }}
+{{ include "dynaring.hook" (dict "root" . "name" "scale-down" "events" "pre-upgrade" "weight" 0 "retries" 1 "args" (append $args "--yes") "env" $env) }}
+---
+# Refuses a rollback to this revision if that would delete the pods of members. Nobody can confirm a
+# rollback, and Kubernetes may still refuse its StatefulSet when the nodes have left.
+{{ include "dynaring.hook" (dict "root" . "name" "rollback" "events" "pre-rollback" "weight" 0 "retries" 0 "args" $args "env" $env) }}

@@ -2,7 +2,7 @@
 {{- fail (printf "replicas is %d, but the cluster keeps %d copies of each key: set replicas to %[2]d or more. For a smaller cluster, install a new one with fewer copies" (int .Values.replicas) (int .Values.copies)) }}
 {{- end }}
 {{- include "dynaring.checkVolumes" . }}
-{{- include "dynaring.checkDowngrade" . }}
+{{- include "dynaring.checkConfirmed" . }}
 {{- $isPersistent := dig "enabled" true .Values.persistence -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -38,15 +38,18 @@ spec:
       {{- $preferred := "preferredDuringSchedulingIgnoredDuringExecution" }}
       {{- $terms := append (get ($affinity.podAntiAffinity | default dict) $preferred | default list) (dict "weight" 100 "podAffinityTerm" $sameHost) }}
       affinity: {{- mergeOverwrite $affinity (dict "podAntiAffinity" (dict $preferred $terms)) | toYaml | nindent 8 }}
+      # By default, a machine whose taints keep the pods away would count as an empty one, and limit all others to one pod.
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: {{ .Values.spread.zones }}
+          nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels: {{- include "dynaring.selector" . | nindent 14 }}
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: {{ .Values.spread.hosts }}
+          nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels: {{- include "dynaring.selector" . | nindent 14 }}
       {{- with .Values.initContainers }}
