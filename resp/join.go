@@ -138,9 +138,6 @@ func (b *batch) executeLinks(t *txn.Txn, links []link) ([]step, error) {
 			if err := x.add(c); err != nil {
 				return nil, err
 			}
-			if len(b.afterCommit) > 0 {
-				b.attachAfterCommit(&x.steps[len(x.steps)-1])
-			}
 		}
 		if t.IsMerged() {
 			t.Next()
@@ -148,17 +145,6 @@ func (b *batch) executeLinks(t *txn.Txn, links []link) ([]step, error) {
 	}
 	err := x.finish()
 	return x.steps, err
-}
-
-// attachAfterCommit has a script's step run what the script has deferred until the commit. So the script's messages keep
-// their place among those of PUBLISH.
-func (b *batch) attachAfterCommit(st *step) {
-	after, reply := b.afterCommit, st.value
-	b.afterCommit = nil
-	st.kind, st.value = stepAfterCalls, starter(func() func() any {
-		b.AfterCommit(after)
-		return func() any { return reply }
-	})
 }
 
 // replaceLinks returns steps with the results of the links in their place. If the commit has an error, all links get that.

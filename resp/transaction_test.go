@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -96,4 +97,21 @@ func TestHelloInMulti(t *testing.T) {
 			t.Errorf("through %s: %q", n.name, got)
 		}
 	}
+}
+
+// The messages of a MULTI keep its order, whether a script or PUBLISH sends them.
+func TestMultiPublishesInOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		listeners, _, stop := serveAll(t, 2, Options{})
+		defer stop()
+		publisher, subscriber := newTalker(t, listeners[0].dial("127.0.0.1")), newTalker(t, listeners[1].dial("127.0.0.1"))
+		subscriber.say("SUBSCRIBE news")
+		const script = `EVAL "return redis.call('publish', 'news', ARGV[1])" 1 k `
+		publisher.say("MULTI", script+"1", "PUBLISH news 2", script+"3", script+"4", "PUBLISH news 5", "EXEC")
+		for _, want := range []string{"1", "2", "3", "4", "5"} {
+			if got := subscriber.hear(); !strings.HasSuffix(got, "\r\n"+want+"\r\n") {
+				t.Errorf("message %s is %q", want, got)
+			}
+		}
+	})
 }
