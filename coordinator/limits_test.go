@@ -37,9 +37,9 @@ func TestLongTransactionIsAllOrNothing(t *testing.T) {
 		commands []string
 		refused  bool
 	}{
-		"two-phase commit":                {commands: long},
-		"one slot, over the limit":        {maxBytes: 1 << 10, commands: long, refused: true},
-		"two slots, in a per-slot commit": {maxBytes: 1 << 10, commands: append([]string{"INCR other"}, long...)},
+		"two-phase commit":          {commands: long},
+		"one slot, over the limit":  {maxBytes: 1 << 10, commands: long, refused: true},
+		"two slots, over the limit": {maxBytes: 1 << 10, commands: append([]string{"INCR other"}, long...), refused: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 4, Options{MaxTxnBytes: c.maxBytes}, func(r *rig) {
@@ -49,7 +49,7 @@ func TestLongTransactionIsAllOrNothing(t *testing.T) {
 					failed, want := failures(run(through, c.commands...)), (i+1)*n
 					if c.refused {
 						want = 0
-						if failed["ERR the transaction has more than 64512 commands on keys of one hash slot: nothing was done to them"] != n {
+						if failed[txn.ErrTooLarge.Error()] != len(c.commands) {
 							t.Errorf("through %s: %v", through.name, failed)
 						}
 					} else if len(failed) > 0 {
@@ -64,7 +64,7 @@ func TestLongTransactionIsAllOrNothing(t *testing.T) {
 	}
 }
 
-// Every node answers a transaction's large reads, also beyond the limit for the copies of keys.
+// Every node answers a transaction's large reads.
 func TestLargeReadsAreAnsweredAlike(t *testing.T) {
 	testenv.Medium(t)
 	bubble(t, 3, Options{}, func(r *rig) {
@@ -92,19 +92,6 @@ func TestLargeOneSlotTransactionHasARecord(t *testing.T) {
 		}
 		if failed := failures(run(n, slices.Repeat([]string{push}, 2000)...)); failed[txn.ErrUncertain.Error()] != 2000 {
 			t.Errorf("a large transaction commits without its record: %v", failed)
-		}
-	})
-}
-
-// In a per-slot commit, a slot's later commands do not run once its earlier ones are in doubt.
-func TestPerSlotCommitStopsAfterAFailure(t *testing.T) {
-	testenv.Medium(t)
-	bubble(t, 3, Options{MaxTxnBytes: 1 << 10}, func(r *rig) {
-		run := r.transactions()
-		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindApply} })
-		calls := run(r.nodes["n1"], append([]string{"INCR other"}, slices.Repeat([]string{"INCR {t}n"}, slotCallLimit+1)...)...)
-		if err := calls[len(calls)-1].Failed(); err == nil || !strings.HasSuffix(err.Error(), "this command was not run") {
-			t.Errorf("the last command: %v", err)
 		}
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version/vclock"
@@ -281,15 +282,14 @@ func TestMultiKeyErrorsAreTrue(t *testing.T) {
 	}
 }
 
-// What is too large for a transaction is moved without one. An element of a list might then
-// be lost, or taken twice, so it moves in one transaction all the same.
+// A move that writes more than a transaction may is refused, and changes nothing. A key is renamed all the same.
 func TestMultiKeyBeyondTheLimit(t *testing.T) {
 	bubble(t, 3, Options{MaxTxnBytes: 500}, func(r *rig) {
-		do, long := r.client(), strings.Repeat("x", 1000)
+		do, long, refused := r.client(), strings.Repeat("x", 700), txn.ErrTooLarge.Error()
 		for _, step := range [][2]string{
-			{"RPUSH a " + long + " y", ":2"}, {"LMOVE a b LEFT LEFT", "$1000 " + long}, {"LMOVE b a LEFT LEFT", "$1000 " + long}, {"EXISTS b", ":0"},
-			{"RENAME a c", "+OK"}, {"LINDEX c 0", "$1000 " + long},
-			{"SADD s " + long, ":1"}, {"SMOVE s b " + long, ":1"}, {"SCARD b", ":1"}, {"EXISTS s", ":0"}, {"LLEN c", ":2"},
+			{"RPUSH a " + long, ":1"}, {"LMOVE a b LEFT LEFT", refused}, {"EXISTS b", ":0"},
+			{"RENAME a c", "+OK"}, {"LINDEX c 0", "$700 " + long},
+			{"SADD s " + long, ":1"}, {"SMOVE s b " + long, refused}, {"EXISTS b", ":0"}, {"SCARD s", ":1"},
 		} {
 			if got := do(r.nodes["n1"], step[0]); got != step[1] {
 				t.Errorf("%.20s: %.50s", step[0], got)

@@ -73,15 +73,10 @@ func (r *rig) env(n *node, table *command.Table) *command.Env {
 }
 
 // However large a transaction's part on a slot is, it reaches each owner in one frame, and is stored
-// at once everywhere: nobody sees half of it. Over --whole-limit it is forwarded in one frame too.
+// at once everywhere: nobody sees half of it.
 func TestLargeTransaction(t *testing.T) {
 	testenv.Medium(t)
-	t.Run("two-phase commit", func(t *testing.T) { testLargeTransaction(t, Options{}, 0) })
-	t.Run("one-phase commit", func(t *testing.T) { testLargeTransaction(t, Options{MaxTxnBytes: 1 << 20}, 1) })
-}
-
-func testLargeTransaction(t *testing.T, opts Options, forwards int) {
-	bubble(t, 5, opts, func(r *rig) {
+	bubble(t, 5, Options{}, func(r *rig) {
 		run := r.transactions()
 		out, p := r.outsider("{t}")
 		const keys = 3 * MaxCalls
@@ -115,7 +110,7 @@ func testLargeTransaction(t *testing.T, opts Options, forwards int) {
 				}
 			}
 		}
-		if n := r.count(peer.KindExec); n != forwards {
+		if n := r.count(peer.KindExec); n != 0 {
 			t.Errorf("it was forwarded in %d frames", n)
 		}
 		if n := r.count(peer.KindApply); n != 2 {

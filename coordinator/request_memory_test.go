@@ -28,7 +28,7 @@ func TestSmallWritesFitRequestMemory(t *testing.T) {
 	bubbleWithMemory(t, 1, limit, func(r *rig) {
 		multi, n := r.transactions(), r.nodes["n1"]
 		script := func(lines []string) error {
-			_, err := r.scriptWith(n, txn.Options{IfLarge: txn.Undivided}, func(call caller) error {
+			_, err := r.scriptWith(n, txn.Options{}, func(call caller) error {
 				for _, line := range lines {
 					call("%s", line)
 				}

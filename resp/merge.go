@@ -2,7 +2,6 @@ package resp
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -168,7 +167,7 @@ func (m *replyMerger) end() {
 	m.partialReply.end()
 }
 
-// runInPieces runs a command on very many keys in pieces, so that its memory does not grow with
+// runInPieces runs a read of very many keys in pieces, so that its memory does not grow with
 // their number. The batch must have no other planned calls.
 func (b *batch) runInPieces(r *dispatch.Command, args [][]byte) any {
 	keys := args[r.FirstKey:]
@@ -185,7 +184,7 @@ func (b *batch) runInPieces(r *dispatch.Command, args [][]byte) any {
 	return dispatch.NoReply{}
 }
 
-// answerPieces runs the pieces of a command, and appends its reply. Nothing is sent before a read is known to have seen one moment.
+// answerPieces runs the pieces of a read, and appends its reply. Nothing is sent before it is known to have seen one moment.
 func (b *batch) answerPieces(r *dispatch.Command, db uint8, args [][]byte) {
 	var m replyMerger
 	defer m.closeSpool()
@@ -197,11 +196,7 @@ func (b *batch) answerPieces(r *dispatch.Command, db uint8, args [][]byte) {
 		m.addPieces(args)
 		return m.err
 	}
-	if r.OnKeys.Class == command.Reading {
-		_ = b.Pipeline().ReadAtOneMoment(b.Context, try)
-	} else {
-		_ = try()
-	}
+	m.err = b.Pipeline().ReadAtOneMoment(b.Context, try)
 	m.end()
 }
 
@@ -215,11 +210,10 @@ func (m *replyMerger) closeSpool() {
 func (m *replyMerger) addPieces(args [][]byte) {
 	b, r := m.b, m.row
 	var piece [][]byte
-	for m.remaining = args[r.FirstKey:]; len(m.remaining) > 0 && (m.err == nil || r.OnKeys.Class != command.Reading); { // a write goes on after an error
+	for m.remaining = args[r.FirstKey:]; len(m.remaining) > 0 && m.err == nil; {
 		n := min(coordinator.MaxCalls*r.KeyStep, len(m.remaining))
 		piece, m.remaining = append(append(piece[:0], args[:r.FirstKey]...), m.remaining[:n]...), m.remaining[n:]
-		_, err := b.Keys.Add(r.OnKeys, command.Request{DB: m.db, Args: piece}, b.Now)
-		m.err = cmp.Or(m.err, err)
+		_, m.err = b.Keys.Add(r.OnKeys, command.Request{DB: m.db, Args: piece}, b.Now)
 		b.runAdmitted(func() { b.Pipeline().RunBounded(b.Context) })
 		m.add(b.Keys.Calls)
 		b.Keys.Reset()

@@ -86,7 +86,7 @@ func (t *multiQueue) add(r *dispatch.Command, args [][]byte, most int) error {
 		size += argumentCost + len(a)
 	}
 	if t.size += size; t.size > most {
-		return command.Fault(fmt.Sprintf("ERR the transaction is larger than the limit of %d bytes: send fewer commands after one MULTI, or send them without MULTI", most))
+		return command.Fault(fmt.Sprintf("ERR the transaction is larger than the limit of %d bytes: send fewer commands after one MULTI, or %s", most, budget.WithoutMulti))
 	}
 	t.subscribes = t.subscribes || r.WhileSubscribed && r.Name != "ping"
 	if !t.broken { // else EXEC will fail, and needs no commands

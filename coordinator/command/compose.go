@@ -1,8 +1,5 @@
 package command
 
-// ErrPartlyDone answers a multi-key command that has failed in the middle, outside of a transaction.
-const ErrPartlyDone = Fault("UNCERTAIN only a part of the command is known to be done: its keys are in several hash slots, and too few nodes answered")
-
 // Composer is a multi-key command whose keys are in several slots, and the means to run it: see [Command.Compose].
 // Its arguments are valid.
 type Composer struct {
@@ -18,10 +15,11 @@ type Steps interface {
 	AskAnyType(...Request) ([]Reply, error)
 	// WriteAll aborts the transaction if a write fails, or it would commit half of the command.
 	WriteAll(...Request) ([]Reply, error)
-	// IsAtomic reports whether the steps are one transaction. If not, their order has to keep data from being lost.
-	IsAtomic() bool
-	// RunUndivided runs the command again, as one transaction of any size.
-	RunUndivided() (Reply, error)
+	// InTransaction reports whether the steps are one transaction. They are if the command writes, except at the
+	// beginning of one with [Command.ComposesOneWrite].
+	InTransaction() bool
+	// RunInTransaction runs the command again, as one transaction.
+	RunInTransaction() (Reply, error)
 	// RunOnCopies runs the command as it would run without Compose.
 	RunOnCopies() (Reply, error)
 }

@@ -114,9 +114,8 @@ func (a *CrossSlot) Wanted() (commands []Request) {
 	return commands
 }
 
-// Writes returns the requests that apply the handler's changes. Outside a transaction the first
-// request must complete before the others are sent. If it answers null, a key has appeared that
-// the handler found missing: nothing was written, and the command must start over.
+// Writes returns the requests that apply the handler's changes. If the first answers null, a key has
+// appeared that the handler found missing, and the transaction must start over.
 func (a *CrossSlot) Writes() (commands []Request) {
 	for i, l := range a.changes {
 		tx, to, event := &a.txs[l.key], a.keys[l.key], ""

@@ -313,8 +313,3 @@ func FieldContextScope(k wire.Key, kind version.Kind, name []byte) []byte {
 	b := binary.AppendUvarint([]byte{0, 0, 0, k.DB, byte(kind)}, uint64(len(k.Key)))
 	return append(append(b, k.Key...), name...)
 }
-
-// MemberToken returns the token of the empty causal context for a member of a set.
-func MemberToken(k wire.Key, member []byte) string {
-	return (version.Context{}).Token(FieldContextScope(k, version.Set, member))
-}

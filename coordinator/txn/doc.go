@@ -21,7 +21,6 @@
 //	workspace.go  any other script: its calls run here, and the leaders validate them
 //	protocol.go   the choice of a protocol
 //	bulkcopy.go   RENAME and COPY of very large collections
-//	perslot.go    a one-phase commit for each slot, for what is too large
 //	onephase.go   one-phase commit: one slot, no lock
 //	state.go      what an attempt has done so far
 //

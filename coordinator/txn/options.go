@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/outlier"
 	"github.com/dynaring/dynaring/storage/version/hlc"
@@ -20,8 +21,9 @@ var (
 	// ErrRetry says that the transaction has met a lock that it may not wait for, or has lost one.
 	// Run handles it by running the body again. A body may return it to ask for that.
 	ErrRetry = errors.New("the transaction has to be retried")
-	// ErrTooLarge says that the transaction writes more than a commit record may hold.
-	ErrTooLarge = errors.New("the transaction is too large for two-phase commit")
+	// ErrTooLarge says that the transaction writes more than its commit record may hold.
+	ErrTooLarge error = command.Fault("ERR the transaction writes more than --whole-limit allows: nothing was stored. " +
+		"Write less at a time, " + budget.WithoutMulti + ", or raise --whole-limit")
 )
 
 // ErrUncertain says that the transaction is in doubt: recovery commits all of it, or none of it.
@@ -92,8 +94,6 @@ type Options struct {
 	Slots []uint16
 	// Watch aborts the transaction with [command.ErrChanged] if one of the keys has changed.
 	Watch []Watched
-	// IfLarge says what happens if the transaction writes more than two-phase commit may.
-	IfLarge SizePolicy
 	// Wait says how long it waits for its locks, and Busy how long other writers wait for them.
 	Wait WaitPolicy
 	Busy BusyPolicy
@@ -153,16 +153,6 @@ func (o *Options) patience() time.Duration {
 	}
 	return max(MergePatience, maxLockWait-o.Waited)
 }
-
-// SizePolicy is the fate of a transaction that is too large for two-phase commit. With the zero value, it fails with ErrTooLarge.
-type SizePolicy uint8
-
-const (
-	// PerSlot lets it commit slot by slot.
-	PerSlot SizePolicy = iota + 1
-	// Undivided lets it write as much as a commit record can hold.
-	Undivided
-)
 
 // WaitPolicy is how long a transaction waits for its locks. The zero value is maxLockWait.
 type WaitPolicy uint8

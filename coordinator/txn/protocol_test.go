@@ -11,13 +11,13 @@ import (
 // Each line of testdata/protocols names the traits of a shape.
 func TestProtocols(t *testing.T) {
 	t.Parallel()
-	names := [...]string{plainWrite: "a plain write", inOnePhase: "one phase", inTwoPhases: "two phases", slotBySlot: "slot by slot", refused: "refused"}
+	names := [...]string{plainWrite: "a plain write", inOnePhase: "one phase", inTwoPhases: "two phases"}
 	datadriven.RunTest(t, "testdata/protocols", func(t *testing.T, d *datadriven.TestData) string {
 		var out strings.Builder
 		for line := range strings.Lines(d.Input) {
 			var s shape
 			traits := map[string]*bool{
-				"one-slot": &s.oneSlot, "any-slots": new(bool), "too-large": &s.tooLarge, "plain": &s.plain, "too-many-calls": &s.tooManyCalls,
+				"one-slot": &s.oneSlot, "any-slots": new(bool), "plain": &s.plain, "too-many-calls": &s.tooManyCalls,
 				"bulky": &s.bulky, "watches-several": &s.watchesSeveral, "hides-failover": &s.hidesFailover,
 			}
 			for trait := range strings.FieldsSeq(line) {

@@ -16,7 +16,6 @@ type Txn struct {
 	cluster  Cluster
 	opts     Options
 	twoPhase TwoPhase // of this attempt; nil: none was begun
-	perSlot  bool     // this attempt is a per-slot commit
 	refusals Refusals
 	failures failures
 	wanted   []uint16 // the slots that the Merger counts for it; nil: it has not tried to merge
@@ -26,7 +25,6 @@ type Txn struct {
 // runState is what one run of the body has done so far.
 type runState struct {
 	begun   bool // it has executed calls, and with them the check of the watched keys
-	oneSlot bool // its only calls are those of Finish, and they are on one slot
 	popped  bool // its replies have a job, so they are delivered even if no second site confirms it
 	effects Effects
 	share   share

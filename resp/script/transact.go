@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/dispatch"
 )
@@ -26,8 +25,6 @@ const (
 	rememberFor = 5 * time.Second
 )
 
-const errScriptSize = command.Fault("ERR the script writes more than a commit record can hold: nothing was done")
-
 var errUnfit = errors.New("the script has to run by itself")
 
 // MayMerge reports whether a script or function may share a transaction with others.
@@ -43,9 +40,7 @@ func (j *Job) Name() string { return j.name }
 func (s *Runner) Run(c *dispatch.Caller, j *Job) any {
 	j.running = s.register(&j.program, j.Args)
 	defer s.unregister(j.running)
-	if j.Err = s.transact(c, []*Job{j}); j.Err == txn.ErrTooLarge {
-		return errScriptSize
-	}
+	j.Err = s.transact(c, []*Job{j})
 	return j.Finish(c)
 }
 
@@ -83,7 +78,7 @@ func (s *Runner) transact(c *dispatch.Caller, jobs []*Job) error {
 }
 
 func optionsFor(jobs []*Job) txn.Options {
-	o := txn.Options{Workspace: true, IfLarge: txn.Undivided, Slots: make([]uint16, 0, len(jobs[0].slots)*len(jobs))}
+	o := txn.Options{Workspace: true, Slots: make([]uint16, 0, len(jobs[0].slots)*len(jobs))}
 	for _, j := range jobs {
 		o.Slots, o.MergeBytes = append(o.Slots, j.slots...), o.MergeBytes+sizeOf(j.Args[2:])
 	}

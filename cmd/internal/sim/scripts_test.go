@@ -110,16 +110,16 @@ func TestShippedScriptsBehaveAlike(t *testing.T) {
 	})
 }
 
-// A script may write more than --whole-limit, so a queue works off any number of due jobs that fits into memory.
+// A script that writes more than --whole-limit stores nothing.
 func TestScriptBeyondTheWholeLimit(t *testing.T) {
-	inSite(t, 3, func(c *config.Config) { c.WholeLimit = 64 << 10 }, func(s *siteRun) {
+	inSite(t, 3, func(c *config.Config) { c.WholeLimit = 1 << 20 }, func(s *siteRun) {
 		for _, node := range s.Names() {
-			reply, err := s.client(node).Do("EVAL", "for i = 1, 100 do redis.call('SET', KEYS[1] .. i, string.rep('x', 10000)) end return 1", "1", node)
-			if reply != int64(1) {
-				t.Errorf("%s: %s", node, FormatReply(reply, err))
+			reply, err := s.client(node).Do("EVAL", "for i = 1, 20 do redis.call('SET', KEYS[1] .. i, string.rep('x', 60000)) end return 1", "1", node)
+			if got := FormatReply(reply, err); !strings.Contains(got, "more than --whole-limit") {
+				t.Errorf("%s: %s", node, got)
 			}
 		}
-		s.want("eu1", "DBSIZE", "(integer) 300")
+		s.want("eu1", "DBSIZE", "(integer) 0")
 	})
 }
 

@@ -107,8 +107,7 @@ func mayMove(found []command.Reply, err error) (bool, error) {
 	return true, nil
 }
 
-// moveElement is LMOVE and its relatives across slots. It never commits slot by slot: to pop first may lose the element, and
-// to push first lets others pop it although the move fails.
+// moveElement is LMOVE and its relatives across slots.
 func moveElement(x *command.Composer) (value command.Reply, err error) {
 	src, dst, last := x.Args[1], x.Args[2], x.Args[len(x.Args)-1]
 	from, to := command.EndsOf(x.Args)
@@ -122,9 +121,6 @@ func moveElement(x *command.Composer) (value command.Reply, err error) {
 	found, err := x.AskAnyType(x.Step("llen", src), x.Step("lindex", src, []byte(index)), x.Step("llen", dst))
 	if moves, err := mayMove(found, err); !moves {
 		return value, err
-	}
-	if !x.IsAtomic() {
-		return x.RunUndivided()
 	}
 	if turn, _ := waitq.ParseTurn(last); !x.Command.Blocks() || turn == (waitq.Turn{}) {
 		_, err = x.WriteAll(x.Step(pop, src), x.Step(push, dst, found[1].Bytes()))
@@ -188,8 +184,8 @@ func lMPop(s *command.MultiKey, c *command.Call) (command.Reply, error) {
 func popFirst(x *command.Composer) (command.Reply, error) {
 	keys := len(x.Command.KeyPositions(x.Args))
 	for i, key := range x.Args[2 : 2+keys] {
-		if i > 0 && !x.IsAtomic() {
-			return x.RunUndivided()
+		if i > 0 && !x.InTransaction() {
+			return x.RunInTransaction()
 		}
 		reply, err := x.AskOne(x.Step(x.Command.Name, append([][]byte{[]byte("1"), key}, x.Args[2+keys:]...)...))
 		if err != nil || len(reply.List()) > 0 {

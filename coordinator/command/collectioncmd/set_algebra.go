@@ -7,7 +7,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -143,33 +142,8 @@ func moveMember(x *command.Composer) (reply command.Reply, err error) {
 	if moves, err := mayMove(found, err); !moves || found[1].Int() == 0 {
 		return command.Bool(false), err
 	}
-	if !x.IsAtomic() {
-		return moveMemberUnlocked(x, src, dst, member)
-	}
 	_, err = x.WriteAll(x.Step("srem", src, member), x.Step("sadd", dst, member))
 	return command.Bool(true), err
-}
-
-// moveMemberUnlocked is SMOVE in a per-slot commit. It adds first, so that the member is never lost. Of
-// clients that move it to different sets, the one whose SREM succeeds wins; the others undo their add.
-func moveMemberUnlocked(x *command.Composer, src, dst, member []byte) (reply command.Reply, err error) {
-	// The add is a sibling of its own even if dst has the member, so that an undo removes no other add.
-	empty := command.MemberToken(wire.Key{DB: x.DB, Key: dst}, member)
-	added, err := x.Ask(x.Step("sismember", dst, member), x.Step("dput", dst, []byte{}, []byte("CONTEXT"), []byte(empty), []byte("FIELD"), member))
-	if err != nil {
-		return reply, err
-	}
-	switch reply, err = x.AskOne(x.Step("srem", src, member)); {
-	case err != nil:
-	case reply.Int() == 0:
-		_, err = x.Ask(x.Step("ddel", dst, []byte("CONTEXT"), added[1].Bytes(), []byte("FIELD"), member))
-	case added[0].Int() == 1:
-		_, err = x.Ask(x.Step("sadd", dst, member)) // resolves the two siblings
-	}
-	if err != nil {
-		err = command.ErrPartlyDone
-	}
-	return reply, err
 }
 
 func inAll(sets []command.Operand) iter.Seq[[]byte] {

@@ -331,7 +331,7 @@ func lastID(tx *command.Tx, _ *command.Call) command.Reply {
 
 // readStreams is XREAD and XREADGROUP across slots, each stream by itself.
 func readStreams(x *command.Composer) (reply command.Reply, err error) {
-	if x.IsAtomic() { // the transaction goes on after an error, and would commit the other streams' deliveries
+	if x.InTransaction() { // the transaction goes on after an error, and would commit the other streams' deliveries
 		if _, err := x.Ask(command.XReadGroupChecks(x.Request)...); err != nil {
 			return reply, err
 		}

@@ -88,7 +88,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	c.CacheBytes = unsetSize // until it is known how many nodes share the machine
 	fs.Var((*cacheSize)(&c.CacheBytes), "cache", "`SIZE` caches in memory")
 	fs.Var((*size)(&c.MinFreeDisk), "min-free-disk", "`SIZE` disk space to be left: writes are refused below it")
-	fs.Var((*size)(&c.WholeLimit), "whole-limit", "`SIZE` of what a transaction on keys of several hash slots\nmay write and still take effect as a whole")
+	fs.Var((*size)(&c.WholeLimit), "whole-limit", "`SIZE` of what one transaction or script may write")
 	fs.Var((*size)(&c.HintLimit), "hint-limit", "`SIZE` kept for one other node while it cannot be reached;\nbeyond it the node fetches the rest from the others")
 	fs.Var(orOff{(*period)(&c.BackgroundP99), "write a time as 500us or 10ms, or off"}, "background-p99", "`TIME` that local reads may take, 99 in 100, before repairs and\ntransfers give way; off: they never do")
 	fs.Var(orOff{(*size)(&c.BackgroundRate), "write a size as 100MiB, or off"}, "background-rate", "`SIZE` that repairs and transfers move a second at most, or off")

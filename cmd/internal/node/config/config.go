@@ -99,7 +99,7 @@ type Config struct {
 	CacheBytes  int64  // memory for caches, in bytes
 	MinFreeDisk int64  // bytes to be left free: writes are refused below it
 	HintLimit   int64  // bytes of hints kept for one unreachable node
-	WholeLimit  int64  // bytes that a cross-slot transaction may write and still be atomic
+	WholeLimit  int64  // bytes that a transaction may write
 	// BackgroundP99 is the target for the latency of local storage reads. When their 99th
 	// percentile exceeds it, background work slows down; 0: it never does.
 	BackgroundP99 time.Duration
@@ -395,8 +395,8 @@ func (c Config) validateLimits() error {
 	if c.HintLimit < 1 {
 		m.add("--hint-limit %d bytes: use at least 1 byte", c.HintLimit)
 	}
-	if c.WholeLimit < 1 || c.WholeLimit > txn.MaxBytesLimit {
-		m.add("--whole-limit %d bytes: use 1 byte to %d MiB", c.WholeLimit, txn.MaxBytesLimit>>20)
+	if c.WholeLimit < txn.MinBytesLimit || c.WholeLimit > txn.MaxBytesLimit {
+		m.add("--whole-limit %d bytes: use %d to %d MiB", c.WholeLimit, txn.MinBytesLimit>>20, txn.MaxBytesLimit>>20)
 	}
 	if c.BackgroundP99 != 0 && (c.BackgroundP99 < minThreshold || c.BackgroundP99 > maxTimeout) {
 		m.add("--background-p99 %v: use %v to %v, or off", c.BackgroundP99, minThreshold, maxTimeout)
