@@ -42,7 +42,7 @@ func (r *reader) plan(n *node, protocol int, lines ...string) *Pipeline {
 	p := &Pipeline{Cluster: n.Coordinator, Env: r.env(n, r.table), Proto: protocol}
 	for _, line := range lines {
 		args := bytes.Fields([]byte(line))
-		if _, err := p.Add(r.table.Find(args), command.Request{Args: args}, time.Now().UnixMilli()); err != nil {
+		if _, err := p.Add(r.table.Find(args), command.Request{Args: args}); err != nil {
 			r.t.Fatal(err)
 		}
 	}

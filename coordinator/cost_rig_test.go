@@ -175,7 +175,7 @@ func (c *meteredCluster) try(n *node, args [][]byte, inMulti bool) (reply comman
 	}
 	if cmd.IsMultiKey() && !(inMulti && cmd.InOneSlot(words.Args)) {
 		reply, err = p.MultiKey(context.Background(), cmd, words)
-	} else if _, err = p.Add(cmd, words, time.Now().UnixMilli()); err == nil {
+	} else if _, err = p.Add(cmd, words); err == nil {
 		if !inMulti {
 			p.Run(context.Background())
 		} else if err := p.RunAtomic(context.Background()); err != nil {

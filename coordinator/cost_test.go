@@ -167,7 +167,7 @@ func (k *costKeys) leakConsumers() {
 	for i := range k.size / 20 {
 		for _, text := range []string{"XADD $leaky * field value", "XREADGROUP GROUP group busy#%d STREAMS $leaky >", "XGROUP CREATECONSUMER $leaky group idle#%d"} {
 			args := k.expand(strings.ReplaceAll(text, "%d", strconv.Itoa(i)))
-			if _, err := p.Add(k.table.Find(args), command.Request{Args: args}, 0); err != nil {
+			if _, err := p.Add(k.table.Find(args), command.Request{Args: args}); err != nil {
 				k.t.Fatal(err)
 			}
 		}
@@ -185,7 +185,7 @@ func (k *costKeys) fillStream() {
 		start := k.expand("XADD $stream")
 		for id := from; id < from+smallSize; id++ {
 			args := slices.Concat(start, argsOf(fmt.Sprint(id, " field value")))
-			if _, err := p.Add(k.table.Find(args), command.Request{Args: args}, 0); err != nil {
+			if _, err := p.Add(k.table.Find(args), command.Request{Args: args}); err != nil {
 				k.t.Fatal(err)
 			}
 		}

@@ -66,11 +66,11 @@ func TestExcerptsAnswerAsWholeValue(t *testing.T) {
 // onCell returns what a command answers of a cell.
 func (c *meteredCluster) onCell(n *node, text string, cell *version.Cell) command.Reply {
 	args := argsOf(text)
-	calls, err := c.envs[n].Calls(nil, c.table.Find(args), command.Request{Args: args}, time.Now().UnixMilli())
+	calls, err := c.envs[n].Calls(nil, c.table.Find(args), command.Request{Args: args})
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	calls[0].Read(cell)
+	calls[0].Read(cell, time.Now().UnixMilli())
 	return c.must(calls[0].Reply, calls[0].Err)
 }
 
@@ -107,7 +107,7 @@ func (c *meteredCluster) runBounded(at *node, n int, text string) (last []string
 	c.t.Helper()
 	p, args := &Pipeline{Cluster: at.Coordinator, Env: c.envs[at], Proto: proto.RESP2}, argsOf(text)
 	for range n {
-		if _, err := p.Add(c.table.Find(args), command.Request{Args: args}, time.Now().UnixMilli()); err != nil {
+		if _, err := p.Add(c.table.Find(args), command.Request{Args: args}); err != nil {
 			c.t.Fatal(err)
 		}
 	}

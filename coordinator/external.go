@@ -41,7 +41,7 @@ func (p *Pipeline) openReplies(ctx context.Context, reads []command.Request) (re
 	for some := range slices.Chunk(reads, MaxCalls) {
 		p.Reset()
 		for _, words := range some {
-			if _, err := p.Add(p.Env.Commands.Find(words.Args), words, p.Env.Now().UnixMilli()); err != nil {
+			if _, err := p.Add(p.Env.Commands.Find(words.Args), words); err != nil {
 				return replies, err
 			}
 		}

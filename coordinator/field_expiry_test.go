@@ -33,7 +33,7 @@ func addExpiredFields(do func(line string), n int, value string) {
 func (c *meteredCluster) streamed(n *node, line string) string {
 	c.t.Helper()
 	p, args := &Pipeline{Cluster: n.Coordinator, Env: c.envs[n], Proto: proto.RESP2}, argsOf(line)
-	if _, err := p.Add(c.table.Find(args), command.Request{Args: args}, time.Now().UnixMilli()); err != nil {
+	if _, err := p.Add(c.table.Find(args), command.Request{Args: args}); err != nil {
 		c.t.Fatal(err)
 	}
 	call := &p.Calls[0]

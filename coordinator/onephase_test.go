@@ -47,7 +47,7 @@ func (r *rig) pipelines(inTxn bool) func(n *node, commands ...string) []command.
 			for _, w := range strings.Fields(c) {
 				args = append(args, []byte(w))
 			}
-			if _, err := p.Add(table.Find(args), command.Request{Args: args}, time.Now().UnixMilli()); err != nil {
+			if _, err := p.Add(table.Find(args), command.Request{Args: args}); err != nil {
 				r.t.Fatal(err)
 			}
 		}
@@ -164,7 +164,7 @@ func TestTransactionOnChangedKey(t *testing.T) {
 
 // watched returns the state of a key for WATCH, as one of its owners finds it with another one's help.
 func (r *rig) watched(n *node, table *command.Table, name string) string {
-	calls, err := r.env(n, table).Calls(nil, table.Named(command.Watch), command.Request{Args: [][]byte{[]byte(command.Watch), []byte(name)}}, time.Now().UnixMilli())
+	calls, err := r.env(n, table).Calls(nil, table.Named(command.Watch), command.Request{Args: [][]byte{[]byte(command.Watch), []byte(name)}})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -172,7 +172,7 @@ func (r *rig) watched(n *node, table *command.Table, name string) string {
 	if n.Read(context.Background(), quorum.Request{}, reads); reads[0].Err != nil {
 		r.t.Fatal(reads[0].Err)
 	}
-	calls[0].Read(reads[0].Cell)
+	calls[0].Read(reads[0].Cell, time.Now().UnixMilli())
 	return string(calls[0].Reply.Bytes())
 }
 

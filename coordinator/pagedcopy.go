@@ -49,7 +49,7 @@ func (m *multiKey) copyInPages() (_ command.Reply, err error) {
 }
 
 func (c *pagedCopy) try(t *txn.Txn) error {
-	plan, err := c.p.Env.PlanCrossSlot(c.cmd, c.Request, c.p.Env.Now().UnixMilli())
+	plan, err := c.p.Env.PlanCrossSlot(c.cmd, c.Request)
 	if err != nil {
 		return err
 	}

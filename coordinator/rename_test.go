@@ -27,7 +27,7 @@ func renamePaused(t *testing.T, r *rig, n *node, src, dst string, between func()
 	if cmd.InOneSlot(args) {
 		t.Fatal("one slot")
 	}
-	a, err := p.Env.PlanCrossSlot(cmd, command.Request{Args: args}, p.Env.Now().UnixMilli())
+	a, err := p.Env.PlanCrossSlot(cmd, command.Request{Args: args})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func renamePaused(t *testing.T, r *rig, n *node, src, dst string, between func()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := a.Run(read); err != nil {
+	if _, err := a.Run(read, time.Now().UnixMilli()); err != nil {
 		return false // the reads have missed it
 	}
 	writes := a.Writes()

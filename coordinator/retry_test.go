@@ -39,7 +39,7 @@ func TestReroutedReadKeepsItsQuorum(t *testing.T) {
 		client.Cluster = &loadingOnce{Coordinator: r.nodes["n1"].Coordinator}
 		for _, line := range []string{"get {s}a", "set {s}b v"} {
 			req := command.Request{Args: argsOf(line)}
-			if _, err := client.Add(client.Env.Commands.Find(req.Args), req, 0); err != nil {
+			if _, err := client.Add(client.Env.Commands.Find(req.Args), req); err != nil {
 				r.t.Fatal(err)
 			}
 		}

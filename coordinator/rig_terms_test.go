@@ -129,7 +129,7 @@ func (r *termRig) inOnePhase(n *node, lines ...string) string {
 	w := r.watcher(n)
 	for _, line := range lines {
 		request := requestOf(strings.Fields(line)...)
-		if _, err := w.Add(w.table.Find(request.Args), request, time.Now().UnixMilli()); err != nil {
+		if _, err := w.Add(w.table.Find(request.Args), request); err != nil {
 			r.t.Fatal(err)
 		}
 	}

@@ -27,7 +27,7 @@ func (r *rig) planRounds(n *node, rounds int, text string) *Pipeline {
 	for round := range rounds {
 		for line := range strings.SplitSeq(strings.ReplaceAll(text, "#", fmt.Sprint(round)), "|") {
 			args := bytes.Fields([]byte(line))
-			if _, err := p.Add(table.Find(args), command.Request{Args: args}, time.Now().UnixMilli()); err != nil {
+			if _, err := p.Add(table.Find(args), command.Request{Args: args}); err != nil {
 				r.t.Fatal(line, err)
 			}
 		}

@@ -112,7 +112,7 @@ func (w *watcher) transfer(from, to string) error {
 func (w *watcher) exec(commands ...string) error {
 	for _, line := range commands {
 		req := command.Request{Args: argsOf(line)}
-		if _, err := w.Add(w.Env.Commands.Find(req.Args), req, time.Now().UnixMilli()); err != nil {
+		if _, err := w.Add(w.Env.Commands.Find(req.Args), req); err != nil {
 			w.r.t.Fatal(err)
 		}
 	}

@@ -138,7 +138,7 @@ func TestHotKey(t *testing.T) {
 				for range rounds {
 					for _, k := range []string{"hot", fmt.Sprint("own", c)} {
 						args := [][]byte{[]byte("incr"), []byte(k)}
-						if _, err := p.Add(table.Find(args), command.Request{Args: args}, time.Now().UnixMilli()); err != nil {
+						if _, err := p.Add(table.Find(args), command.Request{Args: args}); err != nil {
 							t.Error(err)
 						}
 					}

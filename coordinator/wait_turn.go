@@ -195,14 +195,13 @@ func (w *Waiter) attempt(ctx context.Context, p *Pipeline, i int, passed passedK
 // what it has removed.
 func (w *Waiter) popOne(ctx context.Context, p *Pipeline, req command.Request, i int, passed passedKeys) (reply command.Reply, err error) {
 	defer p.Reset()
-	now := p.Env.Now().UnixMilli()
 	for earlier := range i {
 		probe := w.wait.ProbeKey(earlier)
-		if _, err := p.Add(p.Env.Commands.Find(probe.Args), probe, now); err != nil {
+		if _, err := p.Add(p.Env.Commands.Find(probe.Args), probe); err != nil {
 			return reply, err
 		}
 	}
-	if _, err := p.Add(w.cmd, req, now); err != nil {
+	if _, err := p.Add(w.cmd, req); err != nil {
 		return reply, err
 	}
 	o := txn.Options{Ticket: w.turn.Ticket, Queued: w.queued}

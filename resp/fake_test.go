@@ -160,6 +160,7 @@ func (n *fakeNode) Read(_ context.Context, _ quorum.Request, ops []quorum.Read) 
 		op := &ops[i]
 		if op.Err = n.faulty("read", op.Key.Key); op.Err == nil {
 			op.Cell, op.Err = n.Local(op.Key)
+			op.Now = n.time().UnixMilli()
 		}
 	}
 }

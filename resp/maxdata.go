@@ -44,7 +44,6 @@ func (b *batch) awaitCredit(commands []dispatch.Invocation, bytes int) error {
 	if !full {
 		b.flush()
 		full = !b.s.Bound.Admit(b.Context, slots, bytes)
-		b.Now = b.s.Now().UnixMilli() // the command's relative expiry begins after the wait
 	}
 	if full && slices.ContainsFunc(commands, b.isDeniedWhenFull) {
 		return dispatch.ErrOOM

@@ -128,7 +128,7 @@ func (b *batch) valueSizes(db uint8, keys [][]byte, most int) (sum int, err erro
 	for some := range slices.Chunk(keys, coordinator.MaxCalls) {
 		p.Reset()
 		for _, key := range some {
-			if _, err := p.Add(strlen, command.Request{DB: db, Args: [][]byte{name, key}}, b.Now); err != nil {
+			if _, err := p.Add(strlen, command.Request{DB: db, Args: [][]byte{name, key}}); err != nil {
 				return 0, err
 			}
 		}
@@ -213,7 +213,7 @@ func (m *replyMerger) addPieces(args [][]byte) {
 	for m.remaining = args[r.FirstKey:]; len(m.remaining) > 0 && m.err == nil; {
 		n := min(coordinator.MaxCalls*r.KeyStep, len(m.remaining))
 		piece, m.remaining = append(append(piece[:0], args[:r.FirstKey]...), m.remaining[:n]...), m.remaining[n:]
-		_, m.err = b.Keys.Add(r.OnKeys, command.Request{DB: m.db, Args: piece}, b.Now)
+		_, m.err = b.Keys.Add(r.OnKeys, command.Request{DB: m.db, Args: piece})
 		b.runAdmitted(func() { b.Pipeline().RunBounded(b.Context) })
 		m.add(b.Keys.Calls)
 		b.Keys.Reset()

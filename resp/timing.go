@@ -18,7 +18,7 @@ import (
 func (b *batch) lap() time.Duration {
 	now := b.s.Now()
 	d := max(now.Sub(b.lapStart), 0)
-	b.lapStart, b.Now = now, now.UnixMilli() // later commands of the pipeline see the current time
+	b.lapStart, b.Now = now, now.UnixMilli()
 	return d
 }
 

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -47,57 +46,6 @@ func Is(arg []byte, w string) bool {
 // OneOf returns the index of the keyword that an argument is, ignoring case; -1 if it is none.
 func OneOf(arg []byte, keywords ...string) int {
 	return slices.IndexFunc(keywords, func(w string) bool { return Is(arg, w) })
-}
-
-// TimeUnit is the form of an expiry argument: relative or absolute, in seconds or milliseconds.
-type TimeUnit uint8
-
-const (
-	inSeconds TimeUnit = iota
-	inMillis
-	atSecond
-	atMilli
-)
-
-// TimeUnits has the unit of each command whose name implies one.
-var TimeUnits = map[string]TimeUnit{
-	"expire": inSeconds, "pexpire": inMillis, "expireat": atSecond, "pexpireat": atMilli, "setex": inSeconds, "psetex": inMillis,
-}
-
-// TimeUnitOf returns the unit that the option EX, PX, EXAT or PXAT names.
-func TimeUnitOf(arg []byte) (TimeUnit, bool) {
-	u := OneOf(arg, "EX", "PX", "EXAT", "PXAT")
-	return TimeUnit(u), u >= 0
-}
-
-// ParseExpiry parses an expiry argument as SET does: the number must be positive. It returns
-// Unix ms. name is the command's, for the error.
-func ParseExpiry(name string, arg []byte, unit TimeUnit, now int64) (int64, error) {
-	n, err := ParseInt(arg)
-	switch {
-	case err != nil:
-		return 0, err
-	case n <= 0:
-		return 0, ErrExpireTime(name)
-	}
-	return UnixMillis(name, n, unit, now)
-}
-
-// UnixMillis converts an expiry of n in a unit to Unix ms, and fails on overflow.
-func UnixMillis(name string, n int64, unit TimeUnit, now int64) (int64, error) {
-	if unit == inSeconds || unit == atSecond {
-		if n > math.MaxInt64/1000 || n < math.MinInt64/1000 {
-			return 0, ErrExpireTime(name)
-		}
-		n *= 1000
-	}
-	if unit == inSeconds || unit == inMillis {
-		if n > math.MaxInt64-now {
-			return 0, ErrExpireTime(name)
-		}
-		n += now
-	}
-	return n, nil
 }
 
 // Quote returns an argument for use in an error message: cut at the first zero byte, as in C.

@@ -175,8 +175,8 @@ func (c *Call) LoadLimit() int {
 }
 
 // ReadChunked is Read, but leaves a large reply in c.Chunked if c.MayChunk is set.
-func (c *Call) ReadChunked(cell *version.Cell, proto int) {
-	if c.Read(cell); !c.MayChunk || c.Err != nil {
+func (c *Call) ReadChunked(cell *version.Cell, now int64, proto int) {
+	if c.Read(cell, now); !c.MayChunk || c.Err != nil {
 		return
 	}
 	if own, ok := c.Chunked.(*chunked); ok { // from ReplyLazily
@@ -207,14 +207,14 @@ func (inMemory) Close() error { return nil }
 
 // ReadSnapshot is Read for a projection that exceeds LoadLimit. It takes ownership of the
 // snapshot. The reply is in c.Chunked, unless the key has meanwhile shrunk or changed its type.
-func (c *Call) ReadSnapshot(s *collection.Snapshot, proto int) {
+func (c *Call) ReadSnapshot(s *collection.Snapshot, now int64, proto int) {
 	reply := &chunked{proto: proto, rows: s}
 	c.Chunked = reply // from here on the pipeline closes the snapshot, also after a panic
-	cell := s.CountedHead(c.Now)
-	c.tx = Tx{Now: c.Now, cell: cell, env: c.Env}
+	cell := s.CountedHead(now)
+	c.tx = Tx{Now: now, cell: cell, env: c.Env}
 	switch v := c.tx.Collection(c.Kind); {
 	case !cell.IsHead() || v.Len() == 0: // the command needs no fields
-	case cell.VisibleCountUnknown(c.Now): // the head's element count is not exact
+	case cell.VisibleCountUnknown(now): // the head's element count is not exact
 		cell, c.Err = s.Whole()
 	default:
 		call := c.detached()
@@ -223,7 +223,7 @@ func (c *Call) ReadSnapshot(s *collection.Snapshot, proto int) {
 	}
 	c.Chunked = nil
 	if c.Err = cmp.Or(c.Err, s.Close()); c.Err == nil {
-		c.ReadChunked(cell, proto)
+		c.ReadChunked(cell, now, proto)
 	}
 }
 

@@ -33,7 +33,7 @@ type Command struct {
 	Kind  version.Kind // the type of its keys; String also stands for any type
 
 	// Parse validates the arguments before any key is touched, and may store results in the
-	// Call. It is optional.
+	// Call. It must not read the clock: a call's time is [Tx.Now]. It is optional.
 	Parse func(c *Call) error
 	// Gate is the peer version that introduced the command, which is refused while any member is
 	// older; 0: none. Parse checks the gate of a new option itself ([Env.CheckUpgraded]).

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"math"
 
 	"github.com/dynaring/dynaring/ring/clustertime"
@@ -22,25 +21,23 @@ func (env *Env) confirmedUntil() int64 {
 	return env.ConfirmedTime().UnixMilli() + clustertime.Slack.Milliseconds()
 }
 
-// CheckExpiry refuses an expiry that has passed at the Unix time now, but perhaps not by a majority's clocks.
+// checkPassed refuses an expiry that has passed at the Unix time now, but perhaps not by a majority's clocks.
 // Both are in ms, and an expiry of 0 is none. That of an evicted or freed value has passed by every clock.
-func (env *Env) CheckExpiry(expiry, now int64) error {
+func (env *Env) checkPassed(expiry, now int64) error {
 	if version.LongAgo < expiry && expiry <= now && expiry > env.confirmedUntil() {
 		return errTimeUnconfirmed
 	}
 	return nil
 }
 
-// checkExpiries is [Env.CheckExpiry] for all that a write depends on: its own expiry, and those of its key and
-// of the key's fields. A blind write replaces the key whether that has expired or not.
+// checkExpiries checks all expiries that a write depends on: its own, and those of its key and of the key's fields.
+// A blind write replaces the key whether that has expired or not.
 func (c *Call) checkExpiries(cell *version.Cell, now int64) error {
-	switch now = max(now, c.Now); {
-	case now <= c.Env.confirmedUntil():
-		return nil
-	case cell == nil || c.Class == Blind:
-		return c.Env.CheckExpiry(c.Expiry, now)
+	switch err := c.CheckExpiry(c.Expiry, now); {
+	case err != nil || cell == nil || c.Class == Blind || now <= c.Env.confirmedUntil():
+		return err
 	case cell.End() > now && cell.HasPassedFieldExpiry(now): // a head does not tell which fields have expired
 		return errTimeUnconfirmed
 	}
-	return cmp.Or(c.Env.CheckExpiry(c.Expiry, now), c.Env.CheckExpiry(cell.End(), now))
+	return c.Env.checkPassed(cell.End(), now)
 }

@@ -18,12 +18,13 @@ import (
 type CrossSlot struct {
 	*MultiKey
 	call    Call
+	now     int64 // Unix ms, from Run on
 	changes []deferredWrite
 }
 
 // PlanCrossSlot parses a multi-key command for a cross-slot run.
-func (env *Env) PlanCrossSlot(cmd *Command, req Request, now int64) (*CrossSlot, error) {
-	c, err := env.planMultiKey(cmd, req, now)
+func (env *Env) PlanCrossSlot(cmd *Command, req Request) (*CrossSlot, error) {
+	c, err := env.planMultiKey(cmd, req)
 	return &CrossSlot{MultiKey: c.multi, call: c}, err
 }
 
@@ -54,7 +55,7 @@ type deferredWrite struct {
 	change replica.Change
 }
 
-func (l *deferredWrite) Now() int64                { return l.a.call.Now }
+func (l *deferredWrite) Now() int64                { return l.a.txs[l.key].Now }
 func (l *deferredWrite) Cell() *version.Cell       { return l.a.txs[l.key].cell }
 func (l *deferredWrite) Number() int64             { return 0 }
 func (l *deferredWrite) Written() *version.Version { return nil }
@@ -72,8 +73,9 @@ func (l *deferredWrite) Change(c replica.Change) error {
 	return nil
 }
 
-// Run runs the handler, given the replies to Reads.
-func (a *CrossSlot) Run(read []Reply) (Reply, error) {
+// Run runs the handler at a Unix time in ms, given the replies to Reads.
+func (a *CrossSlot) Run(read []Reply, now int64) (Reply, error) {
+	a.now = now
 	a.txs, a.copies, a.Lookups.found = make([]Tx, len(read)), make([]keyCopy, len(read)), nil
 	source := a.sourceKey(a.call.Command)
 	for i := range read {
@@ -202,7 +204,7 @@ func argsPerField(c *Call) int {
 	return 2
 }
 
-func parseChange(c *Call) (err error) {
+func parseChange(c *Call) error {
 	if len(c.Args[2]) < 2 {
 		return ErrSyntax
 	}
@@ -214,13 +216,14 @@ func parseChange(c *Call) (err error) {
 	case k > version.LastKind, k == version.String && n != 1, k != version.String && k != version.List && n%argsPerField(c) != 0:
 		return ErrSyntax
 	}
-	c.Expiry, err = ParseInt(c.Args[3])
+	at, err := ParseInt(c.Args[3])
+	c.Expiry = ExpiryAt(at)
 	return err
 }
 
 func change(tx *Tx, c *Call) Reply {
 	kind, content := version.Kind(c.Args[2][0]), c.Args[4:]
-	e := Replacement(kind, c.Expiry)
+	e := Replacement(kind, c.Expiry.At(tx.Now))
 	switch {
 	case kind == noKind && c.Context == nil:
 		tx.Delete()
@@ -237,7 +240,7 @@ func change(tx *Tx, c *Call) Reply {
 		tx.PutSiblings(siblings)
 		return OK()
 	case kind == version.String:
-		tx.Put(content[0], c.Expiry)
+		tx.Put(content[0], c.Expiry.At(tx.Now))
 		return OK()
 	case kind == version.List:
 		e.Push, content = &version.Push{Values: content}, nil

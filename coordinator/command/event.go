@@ -155,7 +155,7 @@ func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 	switch {
 	case !after && !strings.HasSuffix(name, "_from"):
 		tell(eventGeneric, "del")
-	case c.Expiry != 0 && name == "set":
+	case !c.Expiry.IsZero() && name == "set":
 		tell(eventGeneric, "expire")
 	}
 }

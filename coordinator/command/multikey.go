@@ -61,9 +61,9 @@ func (s *MultiKey) replacedKey(cmd *Command) (key int, read bool) {
 
 // planMultiKey parses a multi-key command, and finds its distinct keys. The call that it
 // returns has no Key yet, and its MultiKey has no Txs.
-func (env *Env) planMultiKey(cmd *Command, req Request, now int64) (c Call, err error) {
+func (env *Env) planMultiKey(cmd *Command, req Request) (c Call, err error) {
 	s, args := &MultiKey{Lookups: env.NewLookups(req.DB)}, req.Args
-	c = Call{Command: cmd, Request: req, TargetDB: req.DB, Class: cmd.Class, Env: env, Now: now, multi: s}
+	c = Call{Command: cmd, Request: req, TargetDB: req.DB, Class: cmd.Class, Env: env, multi: s}
 	if err := c.parse(); err != nil {
 		return c, err
 	}
@@ -97,8 +97,8 @@ func (env *Env) planMultiKey(cmd *Command, req Request, now int64) (c Call, err 
 }
 
 // multiKeyCalls appends one call for each distinct key of a multi-key command in one slot.
-func (env *Env) multiKeyCalls(dst []Call, cmd *Command, req Request, now int64) ([]Call, error) {
-	c, err := env.planMultiKey(cmd, req, now)
+func (env *Env) multiKeyCalls(dst []Call, cmd *Command, req Request) ([]Call, error) {
+	c, err := env.planMultiKey(cmd, req)
 	if err != nil {
 		return dst, err
 	}

@@ -60,7 +60,7 @@ func (p *PagedCopy) Plan(states, summaries []Reply) (reply Reply, copies bool, e
 	for i := range states {
 		p.states = append(p.states, states[i].Bytes())
 	}
-	reply, err = p.command.Run(summaries)
+	reply, err = p.command.Run(summaries, p.command.call.Env.Now().UnixMilli())
 	return reply, len(p.command.changes) > 0, err
 }
 

@@ -50,7 +50,7 @@ func (a *CrossSlot) firstRead(key int) [][]byte {
 
 // setCopy decodes the reply to a read into the copy of a key.
 func (a *CrossSlot) setCopy(key int, read *Reply) (err error) {
-	tx := Tx{Now: a.call.Now, access: &deferredWrite{a: a, key: key}, multi: a.MultiKey, env: a.call.Env}
+	tx := Tx{Now: a.now, access: &deferredWrite{a: a, key: key}, multi: a.MultiKey, env: a.call.Env}
 	a.copies[key].complete = true
 	switch list := read.List(); {
 	case read.IsNull():
@@ -59,6 +59,10 @@ func (a *CrossSlot) setCopy(key int, read *Reply) (err error) {
 		tx.cell, err = version.DecodeCell(bytes.Clone(list[0].Bytes()))
 	default:
 		tx.cell, err = version.DecodeCell(bytes.Clone(read.Bytes()))
+	}
+	// The slot's leader has found the key alive, and its clock decides. Only a new expiry needs the true time.
+	if end := tx.cell.End(); end > 0 && a.call.Expiry.IsZero() {
+		tx.Now = min(tx.Now, end-1)
 	}
 	a.txs[key] = tx
 	return cmp.Or(err, a.call.checkExpiries(tx.cell, tx.Now))
@@ -137,7 +141,7 @@ func planSelect(c *Call) (*CrossSlot, error) {
 	if cmd == nil || !cmd.IsMultiKey() {
 		return nil, ErrSyntax
 	}
-	a, err := c.Env.PlanCrossSlot(cmd, Request{c.DB, c.Args[2:]}, c.Now)
+	a, err := c.Env.PlanCrossSlot(cmd, Request{c.DB, c.Args[2:]})
 	if err == nil && a.sourceKey(cmd) < 0 {
 		err = ErrSyntax
 	}

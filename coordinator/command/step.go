@@ -64,7 +64,7 @@ func step(tx *Tx, c *Call) Reply {
 	if cmd == nil || cmd.StepHandler == nil {
 		return tx.Fail(ErrSyntax)
 	}
-	calls, err := c.Env.Calls(nil, cmd, Request{c.DB, c.Args[2:]}, c.Now)
+	calls, err := c.Env.Calls(nil, cmd, Request{c.DB, c.Args[2:]})
 	if err != nil {
 		return tx.Fail(err)
 	}

@@ -50,7 +50,7 @@ func (l *leader) evict(t *rapid.T, seen *version.Cell) (counted int) {
 		t.Fatal(err)
 	}
 	env := &command.Env{Commands: commands, MaxKey: 1, Evicted: func() { counted++ }}
-	calls, err := env.Calls(nil, commands.Named(command.Evict), command.EvictRequest(keyIn(0, "k"), seen.Digest()), deleteNow)
+	calls, err := env.Calls(nil, commands.Named(command.Evict), command.EvictRequest(keyIn(0, "k"), seen.Digest()))
 	if err == nil {
 		err = calls[0].Write(l)
 	}

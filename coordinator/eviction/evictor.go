@@ -265,11 +265,11 @@ func (e *Evictor) repairKeys(ctx context.Context, keys []victim) error {
 
 // runOnEach runs a command on each key, as one batch. If some fail, it returns one of their errors.
 func (e *Evictor) runOnEach(ctx context.Context, keys []victim, request func(*victim) command.Request) (err error) {
-	p, now := e.opts.Pipeline, e.now()
+	p := e.opts.Pipeline
 	defer p.Reset()
 	for i := range keys {
 		req := request(&keys[i])
-		if _, refused := p.Add(p.Env.Commands.Named(string(req.Args[0])), req, now); refused != nil {
+		if _, refused := p.Add(p.Env.Commands.Named(string(req.Args[0])), req); refused != nil {
 			err = refused
 		}
 	}

@@ -42,7 +42,7 @@ func (p *pipeline) add(t *testing.T, env *command.Env, text string) {
 		p.transactions, p.waveOf = append(p.transactions, x), append(p.waveOf, func() int32 { return p.transactions[at].Wave })
 		return
 	}
-	calls, err := env.Calls(nil, env.Commands.Find(args), command.Request{Args: args}, 0)
+	calls, err := env.Calls(nil, env.Commands.Find(args), command.Request{Args: args})
 	if err != nil {
 		t.Fatal(text, err)
 	}

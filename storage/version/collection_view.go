@@ -25,6 +25,9 @@ type View struct {
 	result    *QueryResult // of a large sorted set or stream; nil: all fields are loaded
 }
 
+// Now returns the Unix time in ms that the view was made for.
+func (v View) Now() int64 { return v.now }
+
 // Source reads the fields of a large collection.
 type Source interface {
 	// LoadField returns the stored field with f's name, or nil.

@@ -63,7 +63,7 @@ func (k *oneKey) do(words ...string) command.Reply {
 	for i, w := range words {
 		args[i] = []byte(w)
 	}
-	calls, err := k.Calls(nil, k.Commands.Find(args), command.Request{Args: args}, k.now)
+	calls, err := k.Calls(nil, k.Commands.Find(args), command.Request{Args: args})
 	if err == nil {
 		err = calls[0].Write(k)
 	}

@@ -44,7 +44,7 @@ func (k *oneKey) eventsOf(req command.Request) string {
 	k.Helper()
 	k.Events = func() wire.Events { return command.EventsOf("An") }
 	watched := watchedKey{oneKey: k}
-	calls, err := k.Calls(nil, k.Commands.Named(string(req.Args[0])), req, k.now)
+	calls, err := k.Calls(nil, k.Commands.Named(string(req.Args[0])), req)
 	if err == nil {
 		err = calls[0].Write(&watched)
 	}

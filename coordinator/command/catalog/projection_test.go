@@ -24,7 +24,7 @@ func TestReplacedKeysAreNotRead(t *testing.T) {
 		for word := range strings.FieldsSeq(line) {
 			args = append(args, []byte(word))
 		}
-		calls, err := k.Calls(nil, k.Commands.Find(args), command.Request{Args: args}, 1)
+		calls, err := k.Calls(nil, k.Commands.Find(args), command.Request{Args: args})
 		if err != nil {
 			t.Fatal(line, err)
 		}

@@ -56,7 +56,7 @@ func (s *streamSide) run(t rapid.TB, words ...string) command.Reply {
 	for i, w := range words {
 		args[i] = []byte(w)
 	}
-	calls, err := s.Calls(nil, s.Commands.Find(args), command.Request{Args: args}, s.now)
+	calls, err := s.Calls(nil, s.Commands.Find(args), command.Request{Args: args})
 	if err == nil {
 		err = calls[0].Write(s)
 	}

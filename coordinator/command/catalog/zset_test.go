@@ -76,7 +76,7 @@ func TestProjectionsOfSortedSets(t *testing.T) {
 		for w := range strings.FieldsSeq(line) {
 			args.Args = append(args.Args, []byte(w))
 		}
-		calls, err := k.Calls(nil, k.Commands.Find(args.Args), args, k.now)
+		calls, err := k.Calls(nil, k.Commands.Find(args.Args), args)
 		if err != nil {
 			t.Fatalf("%s: %v", line, err)
 		}

@@ -69,8 +69,9 @@ const (
 // request is the parsed arguments of a command with options.
 type request struct {
 	options options
-	expiry  int64    // Unix ms, with the option withTime; else 0
-	fields  [][]byte // names; for HSETEX, each is followed by its value
+	given   command.Expiry // with the option withTime
+	expiry  int64          // the same in Unix ms; else 0
+	fields  [][]byte       // names; for HSETEX, each is followed by its value
 }
 
 func (r *request) has(o options) bool { return r.options&o != 0 }
@@ -195,14 +196,15 @@ func (g *grammar) parseOption(r *request, name string, args [][]byte, now int64)
 		return nil, errNoTime
 	}
 	unit, _ := command.TimeUnitOf(args[0])
-	r.expiry, err = parseTime(name, args[1], unit, now)
+	r.given, err = parseTime(name, args[1], unit, now)
+	r.expiry = r.given.At(now)
 	return args[2:], err
 }
 
 // parseCall is parse for a call that is about to write, which must not take its expiry for passed too early.
 func (g *grammar) parseCall(c *command.Call, now int64) (request, error) {
 	r, err := g.parse(c.Name, c.Args, now)
-	return r, cmp.Or(err, c.Env.CheckExpiry(r.expiry, now))
+	return r, cmp.Or(err, c.CheckExpiry(r.given, now))
 }
 
 // names is [command.Command.NeedsNames].
@@ -224,7 +226,7 @@ func (g *grammar) names(args [][]byte) [][]byte {
 // parseExpire reads the arguments of HEXPIRE and its variants.
 func parseExpire(c *command.Call, now int64) (request, error) {
 	unit := command.TimeUnits[strings.TrimPrefix(c.Name, "h")]
-	expiry, err := parseTime(c.Name, c.Args[2], unit, now)
+	given, err := parseTime(c.Name, c.Args[2], unit, now)
 	if err != nil {
 		return request{}, err
 	}
@@ -232,22 +234,21 @@ func parseExpire(c *command.Call, now int64) (request, error) {
 	if err == nil && bits.OnesCount(uint(r.options)) > 1 {
 		err = errConditions
 	}
-	r.options, r.expiry = r.options|withTime, expiry
-	return r, cmp.Or(err, c.Env.CheckExpiry(expiry, now))
+	r.options, r.expiry = r.options|withTime, given.At(now)
+	return r, cmp.Or(err, c.CheckExpiry(given, now))
 }
 
-// parseTime reads an expiry, and returns it in Unix ms. It may be in the past.
-func parseTime(name string, arg []byte, unit command.TimeUnit, now int64) (int64, error) {
+// parseTime reads an expiry for a command that runs at the time now. It may be in the past.
+func parseTime(name string, arg []byte, unit command.TimeUnit, now int64) (e command.Expiry, err error) {
 	n, err := command.ParseInt(arg)
 	switch {
 	case err != nil:
-		return 0, err
+		return e, err
 	case n < 0:
-		return 0, errNegativeTime
+		return e, errNegativeTime
 	}
-	expiry, err := command.UnixMillis(name, n, unit, now)
-	if err == nil && expiry > maxExpiry {
+	if e, err = command.NewExpiry(name, n, unit); err == nil && (n > maxExpiry || e.At(now) > maxExpiry) {
 		err = command.ErrExpireTime(name)
 	}
-	return expiry, err
+	return e, err
 }

@@ -207,20 +207,20 @@ func parseRestore(c *command.Call) error {
 }
 
 // restoredValue returns the value that RESTORE's arguments hold, and when it expires.
-func restoredValue(c *command.Call) (v rdb.Value, expiry int64, err error) {
+func restoredValue(c *command.Call, now int64) (v rdb.Value, expiry int64, err error) {
 	ttl, err := command.ParseInt(c.Args[2])
 	switch {
 	case err != nil:
 		return v, 0, err
 	case ttl < 0:
 		return v, 0, command.Fault("ERR Invalid TTL value, must be >= 0")
-	case ttl > 0 && c.Options&restoreAbsTTL == 0:
-		ttl += c.Now // negative if it overflows
 	}
-	if v, err = parsePayload(c.Env, c.Args[3]); err == nil && ttl < 0 {
-		err = command.ErrExpireTime(c.Name)
+	e := command.ExpiryAt(ttl)
+	if ttl > 0 && c.Options&restoreAbsTTL == 0 {
+		e = command.ExpiryIn(ttl)
 	}
-	return v, ttl, cmp.Or(err, c.Env.CheckExpiry(ttl, c.Now))
+	v, err = parsePayload(c.Env, c.Args[3])
+	return v, e.At(now), cmp.Or(err, c.CheckExpiry(e, now))
 }
 
 // parsePayload decodes a payload, and applies the same size limits as to other writes.
@@ -251,9 +251,9 @@ func restore(tx *command.Tx, c *command.Call) command.Reply {
 	if ok && c.Options&restoreReplace == 0 {
 		return tx.Fail(errBusyKey)
 	}
-	v, expiry, err := restoredValue(c)
+	v, expiry, err := restoredValue(c, tx.Now)
 	if v.HasFieldExpiries() || v.HasSiblings() {
-		v = v.WithoutExpired(c.Clock(tx))
+		v = v.WithoutExpired(tx.Now)
 	}
 	if err == nil && rdb.HoldsSiblings(c.Args[3]) {
 		err = c.Env.RequireUpgraded(peer.VersionSiblings, "a payload of DDUMP")
@@ -265,7 +265,7 @@ func restore(tx *command.Tx, c *command.Call) command.Reply {
 	case err != nil:
 		return tx.Fail(err)
 	case len(v.Siblings) > 1, // the older ones outlive the key's expiry
-		(v.Kind != rdb.Hash || v.Len() > 0) && (expiry == 0 || expiry > c.Clock(tx)):
+		(v.Kind != rdb.Hash || v.Len() > 0) && (expiry == 0 || expiry > tx.Now):
 		putRestored(tx, &v, expiry)
 	case ok:
 		tx.Delete()

@@ -115,7 +115,7 @@ func ttl(unit int64, unix bool) func(*command.Tx, *command.Call) command.Reply {
 			return command.Int(-1)
 		}
 		if !unix {
-			at = max(0, at-c.Clock(tx))
+			at = max(0, at-tx.Now)
 		}
 		return command.Int(int64((uint64(at) + uint64(unit)/2) / uint64(unit))) // at may be the highest int64
 	}
@@ -149,30 +149,31 @@ func parseExpire(c *command.Call) error {
 	if err != nil {
 		return err
 	}
-	c.Expiry, err = command.UnixMillis(c.Name, n, command.TimeUnits[c.Name], c.Now)
+	c.Expiry, err = command.NewExpiry(c.Name, n, command.TimeUnits[c.Name])
 	return err
 }
 
 func expire(tx *command.Tx, c *command.Call) command.Reply {
-	if !tx.Exists() || !expireAllowed(c, tx.Expiry()) {
+	at := c.Expiry.At(tx.Now)
+	if !tx.Exists() || !expireAllowed(c, at, tx.Expiry()) {
 		return command.Bool(false)
 	}
-	if c.Expiry <= c.Clock(tx) {
+	if at <= tx.Now {
 		tx.Delete()
 	} else {
-		tx.Expire(c.Expiry)
+		tx.Expire(at)
 	}
 	return command.Bool(true)
 }
 
 // expireAllowed reports whether NX, XX, GT and LT allow the new expiry. A current expiry of 0
 // counts as infinite.
-func expireAllowed(c *command.Call, current int64) bool {
+func expireAllowed(c *command.Call, at, current int64) bool {
 	switch {
 	case c.Options&expireNX != 0 && current != 0,
 		c.Options&expireXX != 0 && current == 0,
-		c.Options&expireGT != 0 && (current == 0 || c.Expiry <= current),
-		c.Options&expireLT != 0 && current != 0 && c.Expiry >= current:
+		c.Options&expireGT != 0 && (current == 0 || at <= current),
+		c.Options&expireLT != 0 && current != 0 && at >= current:
 		return false
 	}
 	return true

@@ -172,7 +172,7 @@ func parseWriteOptions(c *command.Call, from int, expiries bool) (err error) {
 			return errFieldExpiry
 		case isTime && expiries && !expires:
 			expires = true
-			c.Expiry, err = command.ParseExpiry(c.Name, c.Args[i], unit, c.Now)
+			c.Expiry, err = command.ParseExpiry(c.Name, c.Args[i], unit)
 		default:
 			return command.ErrSyntax
 		}
@@ -214,7 +214,7 @@ func dput(tx *command.Tx, c *command.Call) command.Reply {
 	case isCollection(tx): // the write would hide a collection that the client has not seen
 		return tx.Fail(errNeedsField(tx, "write", "DPUT key value FIELD"))
 	}
-	return writeWithContext(tx, c, replica.Change{Kind: replica.Put, Value: c.Args[2], Expiry: c.Expiry, Context: c.Context, Rule: ruleOfDPut(c)})
+	return writeWithContext(tx, c, replica.Change{Kind: replica.Put, Value: c.Args[2], Expiry: c.Expiry.At(tx.Now), Context: c.Context, Rule: ruleOfDPut(c)})
 }
 
 // ruleOfDPut marks a value as one of DPUT, once all members can read the mark.

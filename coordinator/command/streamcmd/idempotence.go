@@ -137,7 +137,7 @@ func (s streamView) reconfigure(c *command.Call) (changes []version.FieldChange,
 		changes = append(changes, version.FieldChange{Name: name})
 		return true
 	})
-	x.Configured = max(c.Now, was.Configured+1)
+	x.Configured = max(s.now, was.Configured+1)
 	return append(changes, idempotenceChange(&x)), nil
 }
 
@@ -176,7 +176,7 @@ func (s streamView) recordEntry(c *command.Call) ([]version.FieldChange, error) 
 	case s.entryByID(id).Visible == nil:
 		return nil, errNoMessage
 	}
-	r := s.records(c.Now)
+	r := s.records()
 	switch known, ok := r.find(m); {
 	case ok && known.Entry != id:
 		return nil, errOtherEntry
@@ -207,11 +207,11 @@ func xIdmpRecord(tx *command.Tx, c *command.Call) command.Reply {
 
 // idempotenceInfo returns the fields of XINFO STREAM about idempotent producers. A stream that
 // never had any lacks them, because clients of Redis 7 refuse fields that they do not know.
-func (s streamView) idempotenceInfo(now int64) []command.Reply {
+func (s streamView) idempotenceInfo() []command.Reply {
 	if _, used := s.idempotence(); !used {
 		return nil
 	}
-	r := s.records(now)
+	r := s.records()
 	var producers, ids int64
 	r.eachProducer(nil, func(p stream.Producer) bool {
 		n := r.countUnexpired(p)

@@ -25,9 +25,9 @@ type records struct {
 	changes []version.FieldChange
 }
 
-func (s streamView) records(now int64) *records {
+func (s streamView) records() *records {
 	x, _ := s.idempotence()
-	return &records{Idempotence: x, view: s, now: now}
+	return &records{Idempotence: x, view: s, now: s.now}
 }
 
 // find returns the entry that a message became; after a network partition, the first of them.

@@ -2,6 +2,7 @@ package streamcmd
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
@@ -18,13 +19,31 @@ import (
 const errStreamID = command.Fault("ERR Invalid stream ID specified as stream command argument")
 
 // streamView reads the entries and groups of a stream.
-type streamView struct{ version.View }
+type streamView struct {
+	version.View
+	now int64 // Unix ms at which the command runs
+}
 
-func streamOf(tx *command.Tx) streamView { return streamView{tx.Collection(version.Stream)} }
+func streamOf(tx *command.Tx) streamView { return streamView{tx.Collection(version.Stream), tx.Now} }
 
 // dryRun returns the projection that loads the fields which look reads.
 func dryRun(look func(s streamView)) version.Projection {
-	return version.Projection{DryRun: func(v version.View) { look(streamView{v}) }}
+	return version.Projection{DryRun: func(v version.View) { look(streamView{v, v.Now()}) }}
+}
+
+// timedDryRun is dryRun for a read whose fields depend on the time. Unlike a write, a read is loaded and run at
+// different times. So the call keeps the time of its dry run, for streamAsLoaded.
+func timedDryRun(c *command.Call, look func(s streamView)) version.Projection {
+	c.Amount = 0
+	return dryRun(func(s streamView) {
+		c.Amount = s.now
+		look(s)
+	})
+}
+
+// streamAsLoaded is streamOf for a read with a timedDryRun. A small stream has had none.
+func streamAsLoaded(tx *command.Tx, c *command.Call) streamView {
+	return streamView{tx.Collection(version.Stream), cmp.Or(c.Amount, tx.Now)}
 }
 
 // entry is a stream entry with its sibling versions. Shown is nil for a missing entry.

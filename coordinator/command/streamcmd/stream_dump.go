@@ -19,10 +19,10 @@ func DumpEntry(dst *rdb.Value, name, value []byte, _ int64) {
 
 // DumpMetadata converts a stream, without its entries, for a DUMP payload.
 func DumpMetadata(dst *rdb.Value, v version.View, now int64) {
-	s := streamView{v}
+	s := streamView{View: v}
 	state, _ := s.state()
 	d := &rdb.StreamData{Last: rdb.ID(state.Last), MaxDeleted: rdb.ID(state.MaxDeleted), Added: state.Added}
-	d.Idempotence = s.records(now).dump()
+	d.Idempotence = s.records().dump()
 	known := s.ContiguousDots()
 	from, to := stream.Groups()
 	s.Walk(from, to, false, func(name []byte, v version.Visible) bool {
@@ -96,7 +96,7 @@ func Copy(edit *version.Edit, v version.View) {
 
 // ExportPage converts fields of v for a copy, whose writes have other dots. The entries of the copy are one run.
 func ExportPage(fields []version.FieldChange, v version.View) []version.FieldChange {
-	s := streamView{v}
+	s := streamView{View: v}
 	fields = slices.DeleteFunc(fields, func(f version.FieldChange) bool { return stream.IsRun(f.Name) })
 	for i := range fields {
 		if f := &fields[i]; stream.IsGroup(f.Name) {

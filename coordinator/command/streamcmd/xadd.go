@@ -155,14 +155,14 @@ func (a *xAddArgs) projection(c *command.Call) version.Projection {
 	return dryRun(func(s streamView) {
 		now, last := s.state()
 		if a.byLen || a.byID || c.HasOtherWriters() {
-			id, _ := a.next(now.Last, c.Now, sideOf(c))
+			id, _ := a.next(now.Last, s.now, sideOf(c))
 			a.victims(s, id, now.Added+1)
 			s.runningActor(c, id, last)
 		}
 		if a.message.producer == nil {
 			return
 		}
-		known := s.records(c.Now)
+		known := s.records()
 		if first, ok := known.find(a.message); ok {
 			known.recordRetry(a.message, first)
 		}
@@ -195,7 +195,7 @@ func (a *xAddArgs) add(tx *command.Tx, c *command.Call) command.Reply {
 	}
 	var known *records
 	if a.message.producer != nil {
-		known = s.records(c.Now)
+		known = s.records()
 		if first, ok := known.find(a.message); ok {
 			tx.Edit(version.Edit{Kind: version.Stream, Changes: known.recordRetry(a.message, first)})
 			tx.NoEvent = true
@@ -203,7 +203,7 @@ func (a *xAddArgs) add(tx *command.Tx, c *command.Call) command.Reply {
 		}
 	}
 	now, last := s.state()
-	id, err := a.next(now.Last, c.Now, sideOf(c))
+	id, err := a.next(now.Last, s.now, sideOf(c))
 	if err != nil {
 		return tx.Fail(err)
 	}

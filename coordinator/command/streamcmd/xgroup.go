@@ -261,7 +261,7 @@ func xGroupCreateConsumer(tx *command.Tx, c *command.Call) command.Reply {
 	if tx.Err() != nil || known != nil {
 		return command.Int(0)
 	}
-	e := version.Edit{Kind: version.Stream, Changes: s.recordAttempt(nil, c.Args[3], c.Args[4], c.Now, false)}
+	e := version.Edit{Kind: version.Stream, Changes: s.recordAttempt(nil, c.Args[3], c.Args[4], s.now, false)}
 	tx.Edit(e)
 	return command.Int(1)
 }

@@ -64,13 +64,15 @@ func parseXInfoArgs(args [][]byte) (full bool, count int64, err error) {
 
 // infoProjection loads what an XINFO subcommand reads, by a dry run of it.
 func infoProjection(answer func(s streamView, c *command.Call) (command.Reply, error)) func(c *command.Call) version.Projection {
-	return func(c *command.Call) version.Projection { return dryRun(func(s streamView) { _, _ = answer(s, c) }) }
+	return func(c *command.Call) version.Projection {
+		return timedDryRun(c, func(s streamView) { _, _ = answer(s, c) })
+	}
 }
 
 // xInfo returns the handler of an XINFO subcommand, which fails if the stream is missing.
 func xInfo(answer func(s streamView, c *command.Call) (command.Reply, error)) func(tx *command.Tx, c *command.Call) command.Reply {
 	return func(tx *command.Tx, c *command.Call) command.Reply {
-		s := streamOf(tx)
+		s := streamAsLoaded(tx, c)
 		switch {
 		case tx.Err() != nil:
 			return command.Reply{}
@@ -105,7 +107,7 @@ func infoStream(s streamView, c *command.Call) (command.Reply, error) {
 		field("last-generated-id"), command.Bulk(x.Last.Text()), field("max-deleted-entry-id"), command.Bulk(x.MaxDeleted.Text()),
 		field("entries-added"), command.Int(int64(x.Added)), field("recorded-first-entry-id"), command.Bulk(x.First.Text()),
 	}
-	list = append(list, s.idempotenceInfo(c.Now)...)
+	list = append(list, s.idempotenceInfo()...)
 	groups := s.groups()
 	if !full {
 		list = append(list, field("groups"), command.Int(int64(len(groups))), field("first-entry"), command.Reply{}, field("last-entry"), command.Reply{})
@@ -232,13 +234,13 @@ func infoConsumers(s streamView, c *command.Call) (command.Reply, error) {
 	members, _, _ := s.consumers(c.Args[3], 0)
 	var list []command.Reply
 	for _, m := range members {
-		inactive := max(0, c.Now-m.Active)
+		inactive := max(0, s.now-m.Active)
 		if m.Active == stream.Unknown {
 			inactive = stream.Unknown
 		}
 		pairs := []command.Reply{
 			field("name"), command.Bulk(m.name), field("pending"), command.Int(m.n),
-			field("idle"), command.Int(max(0, c.Now-m.Seen)),
+			field("idle"), command.Int(max(0, s.now-m.Seen)),
 		}
 		if !c.Env.AnnouncesRedis70() {
 			pairs = append(pairs, field("inactive"), command.Int(inactive))

@@ -98,7 +98,7 @@ func parseXPending(c *command.Call) error {
 
 func pendingProjection(c *command.Call) version.Projection {
 	o, _ := parseXPendingArgs(c.Args) // validated by Parse
-	return dryRun(func(s streamView) {
+	return timedDryRun(c, func(s streamView) {
 		switch {
 		case s.group(c.Args[2]) == nil:
 		case o.summary:
@@ -113,7 +113,7 @@ func pendingProjection(c *command.Call) version.Projection {
 func (o *xPendingArgs) eachMatch(s streamView, c *command.Call, fn func(id stream.ID, p stream.Pending)) {
 	left := o.count
 	visit := func(id stream.ID, p stream.Pending) bool {
-		if o.idle <= 0 || c.Now-p.Time >= o.idle {
+		if o.idle <= 0 || s.now-p.Time >= o.idle {
 			fn(id, p)
 			left--
 		}
@@ -130,7 +130,7 @@ func (o *xPendingArgs) eachMatch(s streamView, c *command.Call, fn func(id strea
 
 func xPending(tx *command.Tx, c *command.Call) command.Reply {
 	o, _ := parseXPendingArgs(c.Args)
-	s := streamOf(tx)
+	s := streamAsLoaded(tx, c)
 	if tx.Err() != nil {
 		return command.Reply{}
 	}
@@ -142,7 +142,7 @@ func xPending(tx *command.Tx, c *command.Call) command.Reply {
 	}
 	var list []command.Reply
 	o.eachMatch(s, c, func(id stream.ID, p stream.Pending) {
-		list = append(list, command.Array(command.Bulk(id.Text()), command.Bulk(p.Consumer), command.Int(max(0, c.Now-p.Time)), command.Int(p.Count)))
+		list = append(list, command.Array(command.Bulk(id.Text()), command.Bulk(p.Consumer), command.Int(max(0, s.now-p.Time)), command.Int(p.Count)))
 	})
 	return command.Array(list...)
 }
@@ -225,8 +225,8 @@ func parseXClaimArgs(args [][]byte, now int64) (w claimArgs, err error) {
 
 // claimEntry returns the change that assigns a pending entry to the consumer. ok is false if
 // the entry has not been idle long enough.
-func (w *claimArgs) claimEntry(c *command.Call, id stream.ID, p stream.Pending) (change version.FieldChange, ok bool) {
-	if p.Consumer != nil && w.idle > 0 && c.Now-p.Time < w.idle {
+func (w *claimArgs) claimEntry(s streamView, c *command.Call, id stream.ID, p stream.Pending) (change version.FieldChange, ok bool) {
+	if p.Consumer != nil && w.idle > 0 && s.now-p.Time < w.idle {
 		return change, false
 	}
 	p.Consumer, p.Time = c.Args[3], w.time
@@ -247,8 +247,10 @@ func (w *claimArgs) reply(e entry) command.Reply {
 }
 
 func claimProjection(c *command.Call) version.Projection {
-	w, _ := parseXClaimArgs(c.Args, c.Now)
-	return dryRun(func(s streamView) { w.claimByID(s, c) })
+	return dryRun(func(s streamView) {
+		w, _ := parseXClaimArgs(c.Args, s.now)
+		w.claimByID(s, c)
+	})
 }
 
 // claimByID computes the reply and the changes of XCLAIM.
@@ -275,7 +277,7 @@ func (w *claimArgs) claimByID(s streamView, c *command.Call) (list []command.Rep
 		case v != nil:
 			p = stream.DecodePending(v.Value())
 		}
-		change, ok := w.claimEntry(c, id, p)
+		change, ok := w.claimEntry(s, c, id, p)
 		switch {
 		case !ok:
 			continue
@@ -287,7 +289,7 @@ func (w *claimArgs) claimByID(s streamView, c *command.Call) (list []command.Rep
 		}
 		list = append(list, w.reply(e))
 	}
-	changes = s.recordAttempt(changes, c.Args[2], c.Args[3], c.Now, len(list) > 0)
+	changes = s.recordAttempt(changes, c.Args[2], c.Args[3], s.now, len(list) > 0)
 	if g := stream.DecodeGroup(known); g.Last().Compare(w.last) < 0 {
 		_, last := s.state()
 		g.Advance(s.groupMark(w.last, last))
@@ -304,7 +306,7 @@ func xClaim(tx *command.Tx, c *command.Call) command.Reply {
 	if s.group(c.Args[2]) == nil {
 		return tx.Fail(errNoKeyGroup(c.Args))
 	}
-	w, err := parseXClaimArgs(c.Args, c.Now)
+	w, err := parseXClaimArgs(c.Args, s.now)
 	if err != nil {
 		return tx.Fail(err)
 	}
@@ -347,12 +349,12 @@ func parseXAutoClaim(c *command.Call) error {
 
 func autoClaimProjection(c *command.Call) version.Projection {
 	w, _ := parseXAutoClaimArgs(c.Args) // validated by Parse
-	w.time = c.Now
 	return dryRun(func(s streamView) { w.claimByScan(s, c) })
 }
 
 // claimByScan computes the reply and the changes of XAUTOCLAIM.
 func (w *claimArgs) claimByScan(s streamView, c *command.Call) (reply command.Reply, changes []version.FieldChange) {
+	w.time = s.now
 	if s.group(c.Args[2]) == nil {
 		return reply, nil
 	}
@@ -372,19 +374,18 @@ func (w *claimArgs) claimByScan(s streamView, c *command.Call) (reply command.Re
 			left--
 			return true
 		}
-		if change, ok := w.claimEntry(c, id, p); ok {
+		if change, ok := w.claimEntry(s, c, id, p); ok {
 			list, changes = append(list, w.reply(e)), append(changes, change)
 			left--
 		}
 		return true
 	})
-	changes = s.recordAttempt(changes, c.Args[2], c.Args[3], c.Now, len(list) > 0)
+	changes = s.recordAttempt(changes, c.Args[2], c.Args[3], s.now, len(list) > 0)
 	return command.Array(command.Bulk(next.Text()), command.Array(list...), command.Array(gone...)), changes
 }
 
 func xAutoClaim(tx *command.Tx, c *command.Call) command.Reply {
 	w, _ := parseXAutoClaimArgs(c.Args)
-	w.time = c.Now
 	s := streamOf(tx)
 	if tx.Err() != nil {
 		return command.Reply{}

@@ -163,7 +163,7 @@ func xRange(tx *command.Tx, c *command.Call) command.Reply {
 // xRangeChunks walks the range twice: the number of entries comes first in the reply.
 func xRangeChunks(f command.Snapshot, c *command.Call) (command.Sequence, error) {
 	r, _ := parseXRangeArgs(c.Args) // validated by Parse
-	s, n := streamView{f.View}, 0
+	s, n := streamView{View: f.View}, 0
 	s.eachEntry(r.from, r.to, r.back, func(entry) bool {
 		n++
 		return int64(n) != r.count

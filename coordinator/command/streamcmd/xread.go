@@ -92,8 +92,8 @@ func (r *reader) readStream(s streamView, id []byte, c *command.Call) (list []co
 	r.beginPart(c.Env)
 	switch {
 	case r.Group != nil && string(id) == ">":
-		list, changes = r.claimAndReadNew(s, c.Now)
-		return list, r.withAttempt(s, changes, c.Now, slices.ContainsFunc(changes, changesPending)), nil
+		list, changes = r.claimAndReadNew(s, s.now)
+		return list, r.withAttempt(s, changes, s.now, slices.ContainsFunc(changes, changesPending)), nil
 	case string(id) == "$" && r.Group == nil:
 		return nil, nil, nil // nothing comes after the last entry
 	case string(id) == "$":
@@ -114,12 +114,12 @@ func (r *reader) readStream(s streamView, id []byte, c *command.Call) (list []co
 	}
 	from, ok := after.Next()
 	if r.Group != nil && !ok { // Redis treats the highest ID as ">"
-		list, changes = r.claimAndReadNew(s, c.Now)
-		return list, r.withAttempt(s, changes, c.Now, slices.ContainsFunc(changes, changesPending)), nil
+		list, changes = r.claimAndReadNew(s, s.now)
+		return list, r.withAttempt(s, changes, s.now, slices.ContainsFunc(changes, changesPending)), nil
 	}
 	if r.Group != nil {
-		list, changes = r.readPending(s, from, c.Now)
-		return list, r.withAttempt(s, changes, c.Now, false), nil
+		list, changes = r.readPending(s, from, s.now)
+		return list, r.withAttempt(s, changes, s.now, false), nil
 	}
 	if !ok {
 		return nil, nil, nil

@@ -63,14 +63,14 @@ func (r *reader) deliveryReply(e entry, idle, deliveries int64) command.Reply {
 }
 
 func longestIdleProjection(c *command.Call) version.Projection {
-	return dryRun(func(s streamView) { s.longestIdle(c.Args[2], c.Now) })
+	return dryRun(func(s streamView) { s.longestIdle(c.Args[2]) })
 }
 
 // longestIdle returns the longest idle time, in ms, of a group's pending entries; 0 if it has none.
-func (s streamView) longestIdle(group []byte, now int64) (idle int64) {
+func (s streamView) longestIdle(group []byte) (idle int64) {
 	if s.group(group) != nil {
-		s.eachDelivered(group, now, func(_ entry, p stream.Pending) bool {
-			idle = now - p.Time
+		s.eachDelivered(group, s.now, func(_ entry, p stream.Pending) bool {
+			idle = s.now - p.Time
 			return false
 		})
 	}
@@ -79,5 +79,5 @@ func (s streamView) longestIdle(group []byte, now int64) (idle int64) {
 
 // longestIdle handles [command.LongestIdle], whose arguments are a key and a group.
 func longestIdle(tx *command.Tx, c *command.Call) command.Reply {
-	return command.Int(streamOf(tx).longestIdle(c.Args[2], c.Now))
+	return command.Int(streamOf(tx).longestIdle(c.Args[2]))
 }

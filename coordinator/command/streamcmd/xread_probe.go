@@ -29,7 +29,7 @@ func peekStream(tx *command.Tx, c *command.Call) command.Reply {
 	if state != waitq.Absent && (v.Kind != version.Stream || v.Len() == 0) {
 		return command.NullArray()
 	}
-	last, ok := drained(streamView{v}, c)
+	last, ok := drained(streamView{v, tx.Now}, c)
 	if !ok {
 		return command.NullArray()
 	}

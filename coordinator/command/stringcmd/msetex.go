@@ -55,7 +55,7 @@ func msetEX(s *command.MultiKey, c *command.Call) (command.Reply, error) {
 
 // msetExEvent names the keyspace events of MSETEX, which in Redis have the opposite order to SET's.
 func msetExEvent(c *command.Call, _ int) string {
-	if c.Expiry != 0 {
+	if !c.Expiry.IsZero() {
 		return "expire set"
 	}
 	return "set"

@@ -2,6 +2,7 @@ package stringcmd
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
@@ -221,7 +222,7 @@ func parseSetOptions(c *command.Call, first int, refused uint16) (err error) {
 		c.Options |= flag
 	}
 	if at > 0 {
-		c.Expiry, err = command.ParseExpiry(c.Name, c.Args[at], unit, c.Now)
+		c.Expiry, err = command.ParseExpiry(c.Name, c.Args[at], unit)
 	}
 	return err
 }
@@ -249,7 +250,7 @@ func setFlag(arg []byte) (flag, other uint16) {
 
 func set(tx *command.Tx, c *command.Call) command.Reply {
 	if c.Class == command.Blind {
-		tx.Put(c.Args[2], c.Expiry)
+		tx.Put(c.Args[2], c.Expiry.At(tx.Now))
 		return command.OK()
 	}
 	var old command.Reply
@@ -286,7 +287,7 @@ func putValue(tx *command.Tx, c *command.Call, value []byte) {
 	if c.Options&setKeepTTL != 0 {
 		tx.Replace(value)
 	} else {
-		tx.Put(value, c.Expiry)
+		tx.Put(value, c.Expiry.At(tx.Now))
 	}
 }
 
@@ -336,12 +337,12 @@ func setBytes(c *command.Call) version.ByteRange {
 }
 
 func parseSetEX(c *command.Call) (err error) {
-	c.Expiry, err = command.ParseExpiry(c.Name, c.Args[2], command.TimeUnits[c.Name], c.Now)
+	c.Expiry, err = command.ParseExpiry(c.Name, c.Args[2], command.TimeUnits[c.Name])
 	return err
 }
 
 func setEX(tx *command.Tx, c *command.Call) command.Reply {
-	tx.Put(c.Args[3], c.Expiry)
+	tx.Put(c.Args[3], c.Expiry.At(tx.Now))
 	return command.OK()
 }
 
@@ -375,14 +376,15 @@ func getEX(tx *command.Tx, c *command.Call) command.Reply {
 	var expiry int64
 	if at := c.Amount; ok && c.Options == getExExpiry {
 		unit, _ := command.TimeUnitOf(c.Args[at-1])
-		var err error
-		if expiry, err = command.ParseExpiry(c.Name, c.Args[at], unit, c.Now); err != nil {
+		e, err := command.ParseExpiry(c.Name, c.Args[at], unit)
+		if err = cmp.Or(err, c.CheckExpiry(e, tx.Now)); err != nil {
 			return tx.Fail(err)
 		}
+		expiry = e.At(tx.Now)
 	}
 	switch {
 	case !ok, c.Options == 0, c.Options == getExPersist && !tx.Expires():
-	case expiry != 0 && expiry <= c.Clock(tx):
+	case expiry != 0 && expiry <= tx.Now:
 		tx.Delete()
 	default:
 		tx.Expire(expiry)
