@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/keyspace"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -21,7 +22,7 @@ import (
 func (r *rig) keysIn(n *node, db uint8) (names []string) {
 	r.t.Helper()
 	for at := (keyspace.Position{}); ; {
-		page, err := n.ScanPage(context.Background(), 0, db, nil, at, ring.Slots-1, 7)
+		page, err := n.ScanPage(context.Background(), quorum.ScanQuorum{}, db, nil, at, ring.Slots-1, 7)
 		if err != nil {
 			r.t.Fatal(err)
 		}
@@ -49,7 +50,7 @@ func (r *rig) checkDBs(want map[uint8]map[string]bool) {
 			if got, want := r.keysIn(n, db), slices.Sorted(maps.Keys(keys)); !slices.Equal(got, want) {
 				r.t.Fatalf("%s finds %v in database %d, want %v", name, got, db, want)
 			}
-			if c, err := n.Count(context.Background(), 0, db); err != nil || c.Live != uint64(len(keys)) {
+			if c, err := n.Count(context.Background(), quorum.ScanQuorum{}, db); err != nil || c.Live != uint64(len(keys)) {
 				r.t.Fatalf("%s counts %v in database %d, want %d: %v", name, c, db, len(keys), err)
 			}
 			if db > 0 && len(keys) > 0 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/testenv"
@@ -143,7 +144,7 @@ func TestCountOfHashesWithFieldExpiries(t *testing.T) {
 			time.Sleep(time.Until(begin.Add(elapsed)))
 			for _, n := range r.nodes {
 				want.TTL = want.Expiring * uint64(begin.Add(time.Hour).UnixMilli()-time.Now().UnixMilli())
-				if got, err := n.Count(context.Background(), 0, 0); err != nil || got != want {
+				if got, err := n.Count(context.Background(), quorum.ScanQuorum{}, 0); err != nil || got != want {
 					t.Errorf("%s counts %+v (%v), want %+v", n.name, got, err, want)
 				}
 			}

@@ -318,10 +318,10 @@ func TestLoading(t *testing.T) {
 		if _, err := n.Route(1, command.Reading); err != ring.ErrLoading {
 			t.Fatal(err)
 		}
-		if _, err := n.Count(context.Background(), 0, 0); err != ring.ErrLoading {
+		if _, err := n.Count(context.Background(), quorum.ScanQuorum{}, 0); err != ring.ErrLoading {
 			t.Fatal(err)
 		}
-		if _, err := n.ScanPage(context.Background(), 0, 0, nil, keyspace.Position{}, 0, 10); err != ring.ErrLoading {
+		if _, err := n.ScanPage(context.Background(), quorum.ScanQuorum{}, 0, nil, keyspace.Position{}, 0, 10); err != ring.ErrLoading {
 			t.Fatal(err)
 		}
 	})

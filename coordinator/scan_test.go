@@ -64,7 +64,7 @@ func (n *node) scanPrefix(t *testing.T, prefix string, limit int) map[string]boo
 	found := map[string]bool{}
 	var last []byte
 	for at := (keyspace.Position{}); ; {
-		page, err := n.ScanPage(context.Background(), 0, 0, []byte(prefix), at, ring.Slots-1, limit)
+		page, err := n.ScanPage(context.Background(), quorum.ScanQuorum{}, 0, []byte(prefix), at, ring.Slots-1, limit)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -104,12 +104,12 @@ func TestScan(t *testing.T) {
 		}
 		r.setDown("n1", true)
 		r.setDown("n2", true)
-		_, err := r.nodes["n3"].ScanPage(context.Background(), 0, 0, nil, keyspace.Position{}, ring.Slots-1, 10)
+		_, err := r.nodes["n3"].ScanPage(context.Background(), quorum.ScanQuorum{}, 0, nil, keyspace.Position{}, ring.Slots-1, 10)
 		if err == nil {
 			// The first span may have other owners.
 			for at := (keyspace.Position{}); err == nil; {
 				var page keyspace.KeyPage
-				if page, err = r.nodes["n3"].ScanPage(context.Background(), 0, 0, nil, at, ring.Slots-1, 10); page.Done {
+				if page, err = r.nodes["n3"].ScanPage(context.Background(), quorum.ScanQuorum{}, 0, nil, at, ring.Slots-1, 10); page.Done {
 					t.Fatal("scanned without two of five nodes")
 				}
 				at = page.Next
@@ -196,7 +196,7 @@ func TestScanSlow(t *testing.T) {
 			}
 		}
 		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindScan} })
-		_, err := r.nodes["n1"].ScanPage(context.Background(), 0, 0, nil, keyspace.Position{}, ring.Slots-1, 10)
+		_, err := r.nodes["n1"].ScanPage(context.Background(), quorum.ScanQuorum{}, 0, nil, keyspace.Position{}, ring.Slots-1, 10)
 		quorumError(t, err, 2, 1)
 	})
 }
@@ -211,7 +211,7 @@ func TestCount(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		count := func(n *node) uint64 {
-			got, err := n.Count(context.Background(), 0, 0)
+			got, err := n.Count(context.Background(), quorum.ScanQuorum{}, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -232,7 +232,7 @@ func TestCount(t *testing.T) {
 		time.Sleep(time.Second)
 		for _, n := range r.nodes {
 			left := expiry - time.Now().UnixMilli()
-			k, err := n.Count(context.Background(), 0, 0)
+			k, err := n.Count(context.Background(), quorum.ScanQuorum{}, 0)
 			if err != nil || k != (wire.KeyCount{Live: 100, Expiring: 1, TTL: uint64(left)}) {
 				t.Fatalf("%s counts %+v, %v", n.name, k, err)
 			}
@@ -248,7 +248,7 @@ func TestCount(t *testing.T) {
 			t.Fatalf("%d with n2 down", got)
 		}
 		r.setFate(func(_, _ string, _ uint8) fate { return fate{refuse: peer.ErrOverloaded} })
-		_, err := r.nodes["n1"].Count(context.Background(), 0, 0)
+		_, err := r.nodes["n1"].Count(context.Background(), quorum.ScanQuorum{}, 0)
 		quorumError(t, err, 2, 0)
 	})
 }
@@ -260,7 +260,7 @@ func TestCountMissesNothing(t *testing.T) {
 		count := func(want wire.KeyCount) {
 			t.Helper()
 			for _, n := range r.nodes {
-				got, err := n.Count(context.Background(), 0, 0)
+				got, err := n.Count(context.Background(), quorum.ScanQuorum{}, 0)
 				got.TTL = 0 // it runs
 				if err != nil || got != want {
 					t.Fatalf("%s counts %+v, %v, want %+v", n.name, got, err, want)
@@ -291,11 +291,11 @@ func TestCountMissesNothing(t *testing.T) {
 func TestCountNeedsR(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		r.setDown("n2", true)
-		if _, err := r.nodes["n1"].Count(context.Background(), 0, 0); err != nil {
+		if _, err := r.nodes["n1"].Count(context.Background(), quorum.ScanQuorum{}, 0); err != nil {
 			t.Fatal(err)
 		}
 		r.setDown("n3", true)
-		_, err := r.nodes["n1"].Count(context.Background(), 0, 0)
+		_, err := r.nodes["n1"].Count(context.Background(), quorum.ScanQuorum{}, 0)
 		quorumError(t, err, 2, 1)
 	})
 }
@@ -374,7 +374,7 @@ func TestPageOverDeadKeys(t *testing.T) {
 			found, pages := 0, 0
 			for at, done := (keyspace.Position{}), false; !done; pages++ {
 				r.count(peer.KindScan)
-				page, err := r.nodes["n1"].ScanPage(context.Background(), 0, 0, nil, at, ring.Slots-1, 10)
+				page, err := r.nodes["n1"].ScanPage(context.Background(), quorum.ScanQuorum{}, 0, nil, at, ring.Slots-1, 10)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -310,6 +310,8 @@ func (t fakeTwoPhase) Prepare(ctx context.Context, x *txn.Batch) error {
 
 func (fakeTwoPhase) Commit(context.Context, txn.Effects) error { return nil }
 func (fakeTwoPhase) Written(uint16) []wire.Key                 { return nil }
+func (fakeTwoPhase) HasSlot(uint16) bool                       { return true }
+func (fakeTwoPhase) LeadersIn(_, _ uint16) []string            { return nil }
 func (fakeTwoPhase) SideOf(uint16) int                         { return 0 }
 
 func (t fakeTwoPhase) Abort() []uint16 {
@@ -333,6 +335,8 @@ func (fakeTwoPhase) MinterOf(context.Context, uint16) (replica.Minter, error) {
 func (n *fakeNode) MayDropExpired(wire.Key) bool                    { return false }
 func (n *fakeNode) NewWorkspace(context.Context) *replica.Workspace { return nil }
 func (n *fakeNode) WorkspaceTime(wire.Key) hlc.Timestamp            { return 0 }
+func (n *fakeNode) KeyAge(wire.Key) time.Duration                   { return 0 }
+func (n *fakeNode) CausalTime() time.Time                           { return n.server.Now() }
 func (n *fakeNode) CatchUp(context.Context, []wire.Key)             {}
 
 func (n *fakeNode) Local(key wire.Key) (*version.Cell, error) {
@@ -381,7 +385,7 @@ func isAlive(cell *version.Cell, now int64) bool {
 	return ok
 }
 
-func (n *fakeNode) Count(_ context.Context, _ int, db uint8, in ...ring.Range) (k wire.KeyCount, err error) {
+func (n *fakeNode) Count(_ context.Context, _ quorum.ScanQuorum, db uint8, in ...ring.Range) (k wire.KeyCount, err error) {
 	for _, key := range n.liveIn(wire.OnlyDB(db), in) {
 		cell, _ := n.Local(key)
 		k.AddCell(cell, n.time().UnixMilli())
@@ -391,7 +395,7 @@ func (n *fakeNode) Count(_ context.Context, _ int, db uint8, in ...ring.Range) (
 
 func (n *fakeNode) CountOthers(ctx context.Context, r int) (all []wire.DBCount, err error) {
 	for db := range uint8(255) {
-		if k, _ := n.Count(ctx, r, db+1); k.Live > 0 {
+		if k, _ := n.Count(ctx, quorum.ScanQuorum{R: r}, db+1); k.Live > 0 {
 			all = append(all, wire.DBCount{DB: db + 1, KeyCount: k})
 		}
 	}
@@ -407,7 +411,7 @@ func (n *fakeNode) liveIn(dbs wire.DBs, in []ring.Range) []wire.Key {
 	})
 }
 
-func (n *fakeNode) ScanPage(_ context.Context, _ int, db uint8, prefix []byte, from keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error) {
+func (n *fakeNode) ScanPage(_ context.Context, _ quorum.ScanQuorum, db uint8, prefix []byte, from keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error) {
 	page := keyspace.KeyPage{Next: from}
 	if n.scanFault != nil {
 		if err := n.scanFault(from); err != nil {

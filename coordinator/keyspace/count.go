@@ -36,6 +36,19 @@ type block struct {
 	owners []string        // "" is this node
 	need   int             // R
 	counts []*wire.Counted // nil: no answer yet
+	// required is how many of owners, from the first on, have to be among those that agree: see [quorum.ScanQuorum].
+	required int
+}
+
+// require puts some of the owners first, and reports whether all of them can be asked.
+func (b *block) require(first []string) bool {
+	if len(first) == 0 {
+		return true
+	}
+	others := slices.DeleteFunc(slices.Clone(b.owners), func(node string) bool { return slices.Contains(first, node) })
+	areAsked := len(first)+len(others) == len(b.owners)
+	b.owners, b.required, b.need = append(first, others...), len(first), max(b.need, len(first))
+	return areAsked
 }
 
 // agreed returns the count that R owners agree on.
@@ -47,7 +60,8 @@ func (b *block) agreed() (n *wire.Counted, ok bool) {
 				same++
 			}
 		}
-		if same >= b.need {
+		differs := func(other *wire.Counted) bool { return other == nil || other.Hash != one.Hash }
+		if same >= b.need && !slices.ContainsFunc(b.counts[:b.required], differs) {
 			return one, true
 		}
 	}
@@ -58,13 +72,13 @@ func (b *block) agreed() (n *wire.Counted, ok bool) {
 // and their times to live, as R owners of each slot know them. Every write and deletion that
 // was acknowledged before is reflected; keys that have expired a moment ago may still be
 // counted. Count fails with *route.NoQuorumError if fewer than R of a slot's owners can be
-// reached, and with ring.ErrLoading.
+// reached, with quorum.ErrLeaderMissed, and with ring.ErrLoading.
 //
 // Owners maintain the counts, so that no key is read. If owners disagree, a write is nearly
 // always in flight, so all owners are asked again, slot by slot. Slots on which R owners still
 // disagree are scanned and merged.
-func (sc *Scanner) Count(ctx context.Context, r int, db uint8, in ...ring.Range) (n wire.KeyCount, err error) {
-	total, err := sc.count(ctx, r, wire.CountRequest{Others: db > 0, DB: db}, in)
+func (sc *Scanner) Count(ctx context.Context, q quorum.ScanQuorum, db uint8, in ...ring.Range) (n wire.KeyCount, err error) {
+	total, err := sc.count(ctx, q, wire.CountRequest{Others: db > 0, DB: db}, in)
 	for _, o := range total.Others {
 		n = o.KeyCount
 	}
@@ -74,11 +88,11 @@ func (sc *Scanner) Count(ctx context.Context, r int, db uint8, in ...ring.Range)
 
 // CountOthers is Count of each database but 0 that has keys, in order.
 func (sc *Scanner) CountOthers(ctx context.Context, r int) ([]wire.DBCount, error) {
-	total, err := sc.count(ctx, r, wire.CountRequest{Others: true}, nil)
+	total, err := sc.count(ctx, quorum.ScanQuorum{R: r}, wire.CountRequest{Others: true}, nil)
 	return total.Others, err
 }
 
-func (sc *Scanner) count(ctx context.Context, r int, what wire.CountRequest, in []ring.Range) (none wire.Counted, err error) {
+func (sc *Scanner) count(ctx context.Context, q quorum.ScanQuorum, what wire.CountRequest, in []ring.Range) (none wire.Counted, err error) {
 	v := sc.router.View()
 	if v.Ring == nil {
 		return none, ring.ErrLoading
@@ -89,7 +103,7 @@ func (sc *Scanner) count(ctx context.Context, r int, what wire.CountRequest, in 
 		defer cancel()
 	}
 	for failed := (time.Time{}); ; v = sc.router.View() {
-		k := counter{sc: sc, v: &v, r: r, what: what}
+		k := counter{sc: sc, v: &v, quorum: q, what: what}
 		if err = k.countRanges(ctx, orAllSlots(in)); err == nil {
 			return k.total, sc.router.Ring().CheckServes() // the site may have lost its last owners meanwhile
 		}
@@ -121,7 +135,7 @@ func (k *counter) countRanges(ctx context.Context, in []ring.Range) error {
 type counter struct {
 	sc       *Scanner
 	v        *route.View
-	r        int // as the client has asked for it; 0: the node's R
+	quorum   quorum.ScanQuorum
 	what     wire.CountRequest
 	failed   []string // nodes that have failed to answer, and are not asked again
 	notOwner bool     // one of them has answered that it does not own its slots
@@ -185,24 +199,35 @@ func (k *counter) blocks(ranges []ring.Range, size int) (out []block, err error)
 	for _, r := range ranges {
 		for lo, hi := int(r.Lo), 0; lo <= int(r.Hi); lo = hi + 1 {
 			hi = int(spanEnd(k.v.Ring, uint16(lo), r.Hi))
-			owners, need := k.sc.countingOwners(k.v, k.r, uint16(lo), k.failed)
+			owners, need := k.sc.countingOwners(k.v, k.quorum.R, uint16(lo), k.failed)
 			if len(owners) < need {
 				k.sc.quorums.Counters.NoQuorum.Add(1)
 				missed := &route.NoQuorumError{Op: route.OpCount, Need: need, Got: len(owners), Slots: []ring.Range{{Lo: uint16(lo), Hi: uint16(hi)}}}
-				k.sc.addUnreachable(missed, k.v, k.r, ranges, k.failed)
+				k.sc.addUnreachable(missed, k.v, k.quorum.R, ranges, k.failed)
 				return nil, missed
 			}
-			if size > 1 {
-				owners = owners[:need]
-			}
 			for first := lo; first <= hi; first += size {
-				last := min(first+size-1, hi)
-				slots := ring.Range{Lo: uint16(first), Hi: uint16(last)}
-				out = append(out, block{slots: slots, owners: owners, need: need, counts: make([]*wire.Counted, len(owners))})
+				b := block{slots: ring.Range{Lo: uint16(first), Hi: uint16(min(first+size-1, hi))}, owners: owners, need: need}
+				if !b.require(k.sc.quorums.RequiredOwners(k.v, k.quorum, b.slots.Lo, b.slots.Hi)) {
+					return nil, k.missLeader(b.slots)
+				}
+				if size > 1 {
+					b.owners = b.owners[:b.need]
+				}
+				b.counts = make([]*wire.Counted, len(b.owners))
+				out = append(out, b)
 			}
 		}
 	}
 	return out, nil
+}
+
+// missLeader returns the error for a required owner that has failed. If it no longer owns the slots, the count begins again.
+func (k *counter) missLeader(slots ring.Range) error {
+	if k.notOwner {
+		return &route.NoQuorumError{Op: route.OpCount, Need: 1, Slots: []ring.Range{slots}}
+	}
+	return quorum.ErrLeaderMissed
 }
 
 // countingOwners returns the owners of a slot that can be reached and are not in failed, with
@@ -314,7 +339,7 @@ func (k *counter) countMerged(ctx context.Context, in ring.Range) (err error) {
 		dbs = wire.AllDBs
 	}
 	var n wire.Counted
-	w := walk{r: k.r, dbs: dbs, to: in.Hi, live: now, wanted: func() int { return wire.MaxPage }} // there is no limit
+	w := walk{quorum: k.quorum, dbs: dbs, to: in.Hi, live: now, wanted: func() int { return wire.MaxPage }} // there is no limit
 	w.found = func(key wire.Key, copies []*version.Cell) {
 		one := wire.DBCount{DB: key.DB}
 		switch one.AddCell(copies[0], now); {

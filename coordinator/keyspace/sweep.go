@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -149,7 +150,7 @@ func (s *sweeper) sweepOwned(in []ring.Range) error {
 
 // ownedPage reads a page from the owners.
 func (s *sweeper) ownedPage(at Position, to uint16) (page sweepPage, err error) {
-	w := walk{r: s.r, dbs: s.dbs, to: to, askAll: true, wanted: func() int { return wire.MaxPage - len(page.cells) }}
+	w := walk{quorum: quorum.ScanQuorum{R: s.r}, dbs: s.dbs, to: to, askAll: true, wanted: func() int { return wire.MaxPage - len(page.cells) }}
 	w.found = func(key wire.Key, copies []*version.Cell) {
 		if slices.ContainsFunc(copies, s.wants) {
 			page.cells = append(page.cells, wire.KeyedCell{Key: key, Cell: mergeSummaries(copies)})

@@ -18,6 +18,7 @@
 //	merge.go      group commit: one two-phase commit for the transactions that wait at this node
 //	delegation.go  the scripts of a hot slot: its leader runs and commits them
 //	ship.go       a script whose slot is not here: its leader runs it
+//	unvalidated.go  reads of the clock and of the keyspace, which need the locks first
 //	workspace.go  any other script: its calls run here, and the leaders validate them
 //	protocol.go   the choice of a protocol
 //	bulkcopy.go   RENAME and COPY of very large collections

@@ -55,7 +55,7 @@ type share struct {
 
 // Next says that the following calls are those of another transaction, which is merged with those before it.
 func (t *Txn) Next() {
-	if t.share = (share{}); t.workspace != nil {
+	if t.share, t.clock = (share{}), (clockReading{}); t.workspace != nil {
 		t.workspace.Thaw()
 	}
 }

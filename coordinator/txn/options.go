@@ -50,6 +50,10 @@ type Cluster interface {
 	NewWorkspace(ctx context.Context) *replica.Workspace
 	// WorkspaceTime returns the timestamp for a workspace's writes to a key; 0: the present.
 	WorkspaceTime(key wire.Key) hlc.Timestamp
+	// KeyAge returns for how long a key has been unchanged in that replica, at least.
+	KeyAge(key wire.Key) time.Duration
+	// CausalTime returns the time, which is later than any that a node has read before it sent this node a message.
+	CausalTime() time.Time
 	// CatchUp brings that replica up to date on some keys, as far as it can.
 	CatchUp(ctx context.Context, keys []wire.Key)
 	// ReachesOtherSite reports whether a second site may confirm a write now.
@@ -92,6 +96,8 @@ type Options struct {
 	// Slots are locked together with those of the first calls. To lock a slot later is a try-lock,
 	// which costs a retry if it fails.
 	Slots []uint16
+	// ReadsKeyspace has the leaders hold plain writes back from the lock on, and not only from a slot's first call.
+	ReadsKeyspace bool
 	// Watch aborts the transaction with [command.ErrChanged] if one of the keys has changed.
 	Watch []Watched
 	// Wait says how long it waits for its locks, and Busy how long other writers wait for them.

@@ -175,5 +175,11 @@ func (g *Guest) Lock(context.Context, []uint16, bool) ([]uint16, error) { return
 // Abort implements [TwoPhase]. The coordinator aborts once it has the response.
 func (g *Guest) Abort() []uint16 { return nil }
 
+// HasSlot implements [TwoPhase].
+func (g *Guest) HasSlot(slot uint16) bool { return g.slots[slot] }
+
+// LeadersIn implements [TwoPhase]. A host runs no command that reads the keyspace.
+func (g *Guest) LeadersIn(_, _ uint16) []string { return nil }
+
 // Written implements [TwoPhase]. A host runs no command that reads the keyspace.
 func (g *Guest) Written(uint16) []wire.Key { return nil }

@@ -37,6 +37,9 @@ type runState struct {
 	lookups   lookups
 	shipped   map[uint16]bool // the slots of shipped scripts
 	usedSlots *[]uint16       // gets the slots of all calls; may be nil
+
+	clock        clockReading // of the current script
+	clockIsStale bool         // some script has used a key that may have a later time than it has read
 }
 
 // AbortError says that the transaction cannot commit any more. The body should return as soon as it

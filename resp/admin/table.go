@@ -590,8 +590,11 @@ func (a *Admin) Commands() []dispatch.Command {
 	}
 }
 
-func (a *Admin) time(*dispatch.Caller, [][]byte) any {
+func (a *Admin) time(c *dispatch.Caller, _ [][]byte) any {
 	now := a.opts.Now()
+	if t := c.Keys.Txn(); t != nil { // a script calls it
+		now = t.ReadClock()
+	}
 	return []string{strconv.FormatInt(now.Unix(), 10), strconv.Itoa(now.Nanosecond() / int(time.Microsecond))}
 }
 

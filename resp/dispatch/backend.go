@@ -6,6 +6,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/keyspace"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -32,12 +33,12 @@ type Backend interface {
 
 	// Count returns how many keys of a database are live in the ranges of slots, or in all
 	// slots if no range is given, with statistics of their TTLs.
-	Count(ctx context.Context, r int, db uint8, in ...ring.Range) (wire.KeyCount, error)
+	Count(ctx context.Context, q quorum.ScanQuorum, db uint8, in ...ring.Range) (wire.KeyCount, error)
 	// CountOthers is Count for each database other than 0 that has keys, in order.
 	CountOthers(ctx context.Context, r int) ([]wire.DBCount, error)
 	// ScanPage returns a page of a database's live keys, from a position to the end of the slot last.
 	// It may have fewer than limit keys, or none, although more keys follow.
-	ScanPage(ctx context.Context, r int, db uint8, prefix []byte, from keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error)
+	ScanPage(ctx context.Context, q quorum.ScanQuorum, db uint8, prefix []byte, from keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error)
 	// Seek searches a slot of a database for the first position that the function is accepts,
 	// and returns its After; nil if there is none.
 	Seek(ctx context.Context, r int, db uint8, slot uint16, is func(after []byte) bool) (after []byte, err error)

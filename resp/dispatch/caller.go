@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/broadcast"
@@ -42,6 +43,8 @@ type Caller struct {
 	OwnMessages []*output.Message
 	// Scripts are the calls of the scripts that have ended, and are not counted yet.
 	Scripts []*ScriptCalls
+	// HasRunScripts is set once the script runner knows of this batch, and has to be told of its end.
+	HasRunScripts bool
 
 	Batch Batch
 }
@@ -136,16 +139,12 @@ func (c *Caller) SlotsSince(since int64) []ring.Range {
 
 // CountKeys counts the keys of a database that the client sees: on the cluster view, those of the
 // port's shard.
-func (c *Caller) CountKeys(ctx context.Context, db uint8) (wire.KeyCount, error) {
-	return c.countKeysAt(ctx, c.Session.R, db)
-}
-
-func (c *Caller) countKeysAt(ctx context.Context, r int, db uint8) (wire.KeyCount, error) {
+func (c *Caller) CountKeys(ctx context.Context, q quorum.ScanQuorum, db uint8) (wire.KeyCount, error) {
 	mine := c.LedSlots()
 	if mine != nil && len(mine) == 0 {
 		return wire.KeyCount{}, nil
 	}
-	return c.Server.Backend.Count(ctx, r, db, mine...)
+	return c.Server.Backend.Count(ctx, q, db, mine...)
 }
 
 // Keyspace counts the keys that the client sees in each database that has some, in order. Without a
@@ -159,7 +158,7 @@ func (c *Caller) Keyspace(ctx context.Context) ([]wire.DBCount, error) {
 }
 
 func (c *Caller) keyspaceAt(ctx context.Context, r int) (all []wire.DBCount, err error) {
-	main, err := c.countKeysAt(ctx, r, 0)
+	main, err := c.CountKeys(ctx, quorum.ScanQuorum{R: r}, 0)
 	if err == nil && c.Session.View == topology.PlainView && c.Keys.Env.Databases > 1 {
 		all, err = c.Server.Backend.CountOthers(ctx, r)
 	}

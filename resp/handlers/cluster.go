@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/keyspace"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/topology"
@@ -198,7 +199,7 @@ func clusterCountKeysInSlot(c *dispatch.Caller, args [][]byte) any {
 	slot, err := parseSlot(args[2])
 	var k wire.KeyCount
 	if err == nil {
-		k, err = c.Server.Backend.Count(c.Context, c.Session.R, 0, ring.Range{Lo: slot, Hi: slot})
+		k, err = c.Server.Backend.Count(c.Context, quorum.ScanQuorum{R: c.Session.R}, 0, ring.Range{Lo: slot, Hi: slot})
 	}
 	if err != nil {
 		return err
@@ -220,7 +221,7 @@ func clusterGetKeysInSlot(c *dispatch.Caller, args [][]byte) any {
 	}
 	var keys [][]byte
 	for at, done := (keyspace.Position{Slot: uint16(n)}), most == 0; !done && int64(len(keys)) < most; {
-		page, err := c.Server.Backend.ScanPage(c.Context, c.Session.R, 0, nil, at, uint16(n), int(min(most-int64(len(keys)), keysPage)))
+		page, err := c.Server.Backend.ScanPage(c.Context, quorum.ScanQuorum{R: c.Session.R}, 0, nil, at, uint16(n), int(min(most-int64(len(keys)), keysPage)))
 		if err != nil {
 			return err
 		}

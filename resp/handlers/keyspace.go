@@ -6,6 +6,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/keyspace"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/output"
@@ -101,7 +102,7 @@ func swapDB(c *dispatch.Caller, args [][]byte) any {
 }
 
 func dbSize(c *dispatch.Caller, _ [][]byte) any {
-	k, err := c.CountKeys(c.Context, c.Session.DB)
+	k, err := readKeyspace(c, func(q quorum.ScanQuorum) (wire.KeyCount, error) { return c.CountKeys(c.Context, q, c.Session.DB) })
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/keyspace"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
@@ -18,6 +20,23 @@ import (
 // Read-your-writes for keyspace commands in a script or MULTI. KEYS, SCAN, DBSIZE and FLUSHDB read what
 // is stored, and a transaction stores nothing before its commit. So they also look up each key
 // that the transaction has written.
+
+// readKeyspace calls read with the client's quorum. In a transaction it first takes the locks, and the quorum includes their
+// leaders. So the read sees all earlier writes to the transaction's slots, and no later one.
+func readKeyspace[T any](c *dispatch.Caller, read func(quorum.ScanQuorum) (T, error)) (none T, _ error) {
+	t := c.Keys.Txn()
+	if t == nil {
+		return read(quorum.ScanQuorum{R: c.Session.R})
+	}
+	if err := t.LockSlots(); err != nil {
+		return none, err
+	}
+	found, err := read(quorum.ScanQuorum{R: c.Session.R, LockedAt: t.LeadersIn})
+	if err == quorum.ErrLeaderMissed { // the slots may have another leader by then
+		return none, t.Abort(txn.ErrRetry)
+	}
+	return found, err
+}
 
 // onEach returns one command for each key.
 func onEach(name string, keys []wire.Key) []command.Request {

@@ -33,39 +33,73 @@ const (
 // errTimeout answers a script that has run for longer than maxScript.
 var errTimeout = command.Fault(fmt.Sprintf("ERR the script has run for more than %v, and was ended: nothing that it did is kept", maxScript))
 
-// running is a script or function in execution. A script among others of its pipeline has none: it is over long before
-// it could be busy. So the methods accept nil.
+// running is the scripts and functions of a client's batch, from the first of them to the end of the batch. A script that
+// shares a transaction runs again if that is given up, and a kill must not fall between the two runs. The scripts of other
+// nodes have none: they are over long before they could be busy. So the methods that a job uses accept nil.
 type running struct {
-	*program
-	args            [][]byte // the client's command
-	began, deadline time.Time
-	wrote, killed   atomic.Bool
-	// activeSince is when it last began to run, as the time since began; waiting: it waits for its locks, a delegate or its commit.
+	began   time.Time
+	timeout time.Duration       // of each job
+	job     atomic.Pointer[Job] // that runs, or waits to run; nil: the batch is busy with other commands
+	// killed is the first argument of the command that was killed. Each run of a command has a new job, but the same arguments.
+	killed atomic.Pointer[[]byte]
+	wrote  atomic.Bool
+	// activeSince is when the job last began to run, as the time since began; waiting: it waits for its locks, a delegate or its commit.
 	activeSince atomic.Int64
+	pausedAt    atomic.Int64 // when job last became nil; likewise
 }
 
-const waiting = -1
+const (
+	waiting = -1
+	// maxPause is how long a kill waits for the next script of a batch, whose other commands may take any time.
+	maxPause = 5 * time.Second
+)
 
-// register records that a program runs, until unregister.
-func (s *Runner) register(p *program, args [][]byte) *running {
+// register records that a client's jobs are about to run, until pause.
+func (s *Runner) register(c *dispatch.Caller, jobs []*Job) *running {
 	now := time.Now()
-	r := &running{program: p, args: args, began: now, deadline: now.Add(s.Timeout)}
-	r.setActive(false)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.running[r] = true
+	r := s.running[c]
+	if r == nil {
+		r = &running{began: now, timeout: s.Timeout}
+		s.running[c], c.HasRunScripts = r, true
+	}
+	for _, j := range jobs {
+		j.running, j.began = r, now
+	}
+	r.setActive(false)
+	r.job.Store(jobs[0])
 	return r
 }
 
-func (s *Runner) unregister(r *running) {
+// EndBatch says that a client's batch runs no more scripts.
+func (s *Runner) EndBatch(c *dispatch.Caller) {
+	if !c.HasRunScripts {
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.running, r)
+	delete(s.running, c)
+	c.HasRunScripts = false
 }
 
-func (r *running) setWrote(wrote bool) {
+// start is called before the first instruction of each run.
+func (r *running) start(j *Job) {
 	if r != nil {
-		r.wrote.Store(wrote)
+		r.job.Store(j)
+		r.wrote.Store(false)
+		r.setActive(true)
+	}
+}
+
+func (r *running) pause() {
+	r.pausedAt.Store(int64(time.Since(r.began)))
+	r.job.Store(nil)
+}
+
+func (r *running) noteWrite() {
+	if r != nil {
+		r.wrote.Store(true)
 	}
 }
 
@@ -79,21 +113,23 @@ func (r *running) setActive(isActive bool) {
 	}
 }
 
-// isBusy reports whether the program has run for a threshold. A script that only waits behind a busy one must not be killed with it.
+// isBusy reports whether the job has run for a threshold. A script that only waits behind a busy one must not be killed with it.
 func (r *running) isBusy(threshold time.Duration) bool {
 	since := r.activeSince.Load()
 	return since != waiting && time.Since(r.began)-time.Duration(since) >= threshold
 }
 
-// check returns why the program has to end, or nil.
-func (r *running) check(now time.Time) error {
-	switch {
-	case r == nil:
-	case r.killed.Load() && r.function != nil:
+// check returns why the job has to end, or nil.
+func (j *Job) check(now time.Time) error {
+	if j.running == nil {
+		return nil
+	}
+	switch isKilled := j.running.killed.Load() == &j.Args[0]; {
+	case isKilled && j.function != nil:
 		return errKilledFunction
-	case r.killed.Load():
+	case isKilled:
 		return errKilled
-	case now.After(r.deadline):
+	case now.Sub(j.began) > j.running.timeout:
 		return errTimeout
 	}
 	return nil
@@ -111,22 +147,23 @@ const (
 	killed
 )
 
-// kill aborts the busy scripts, or the busy functions, that were already running when the
+// kill aborts the busy scripts, or the busy functions, of the batches that had begun a script when the
 // request came. wanted is the request's age, and busy is busy-reply-threshold.
 func (s *Runner) kill(functions bool, wanted time.Duration, busy time.Duration) (what killOutcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for r := range s.running {
-		switch isFunction := r.function != nil; {
-		case time.Since(r.began) < wanted:
-		case !r.isBusy(busy):
+	for _, r := range s.running {
+		switch j, age := r.job.Load(), time.Since(r.began); {
+		case age < wanted:
+		case j == nil && age-time.Duration(r.pausedAt.Load()) > maxPause:
+		case j == nil || !r.isBusy(busy):
 			what = max(what, notBusyYet)
-		case isFunction != functions:
+		case (j.function != nil) != functions:
 			what = max(what, otherKindBusy)
 		case r.wrote.Load():
 			what = max(what, unkillable)
 		default:
-			r.killed.Store(true)
+			r.killed.Store(&j.Args[0])
 			what = killed
 		}
 	}
@@ -139,6 +176,7 @@ const pollRunning = 20 * time.Millisecond
 // killRunning is SCRIPT KILL and FUNCTION KILL. It answers once a script is busy or has ended,
 // like Redis, which reads no command before that.
 func (s *Runner) killRunning(c *dispatch.Caller, functions bool) any {
+	s.EndBatch(c) // it must not wait for its own batch
 	for came := time.Now(); ; time.Sleep(pollRunning) {
 		message := broadcast.AppendNumber([]byte{broadcast.KillScripts}, time.Since(came).Microseconds())
 		if functions {
@@ -173,17 +211,17 @@ func (s *Runner) killRunning(c *dispatch.Caller, functions bool) any {
 func (s *Runner) longestFunction() (parts [][]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var found *running
-	for r := range s.running {
-		if r.function != nil && (found == nil || r.began.Before(found.began)) {
-			found = r
+	var found *Job
+	for _, r := range s.running {
+		if j := r.job.Load(); j != nil && j.function != nil && (found == nil || j.began.Before(found.began)) {
+			found = j
 		}
 	}
 	if found == nil {
 		return nil
 	}
 	age := binary.AppendUvarint(nil, uint64(time.Since(found.began).Milliseconds()))
-	return append([][]byte{age, []byte(found.name)}, found.args...)
+	return append([][]byte{age, []byte(found.name)}, found.Args...)
 }
 
 // runningFunction is what FUNCTION STATS shows of the function that has been running for the

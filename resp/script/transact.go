@@ -38,8 +38,6 @@ func (j *Job) Name() string { return j.name }
 
 // Run runs a job, and returns the reply. In a MULTI the job is a part of that transaction.
 func (s *Runner) Run(c *dispatch.Caller, j *Job) any {
-	j.running = s.register(&j.program, j.Args)
-	defer s.unregister(j.running)
 	j.Err = s.transact(c, []*Job{j})
 	return j.Finish(c)
 }
@@ -56,6 +54,7 @@ func (s *Runner) RunBatch(c *dispatch.Caller, jobs []*Job) bool {
 
 func (s *Runner) transact(c *dispatch.Caller, jobs []*Job) error {
 	c.PublishCommand() // CLIENT LIST shows who waits, and who runs a script that takes long
+	defer s.register(c, jobs).pause()
 	o := optionsFor(jobs)
 	if !s.MayMerge(jobs[0].name) {
 		o.MergeBytes = 0

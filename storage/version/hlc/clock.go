@@ -59,6 +59,20 @@ func (c *Clock) Now() Timestamp {
 	}
 }
 
+// CausalTime returns the time to the microsecond. It is later than every such time of this clock, and of another clock whose
+// later timestamp this one has observed: the logical counter carries the fraction of the millisecond. If that would lead the
+// wall clock by more than maxLead, some clock has been wrong, and CausalTime returns the wall clock's time.
+func (c *Clock) CausalTime(maxLead time.Duration) time.Time {
+	const ticks = 1 << logicBits // in a millisecond
+	stamp, wall := c.Now(), c.now()
+	micros := max(wall.UnixMicro(), 1000*stamp.Millis()+(1000*int64(stamp%ticks)+ticks-1)/ticks)
+	if micros-wall.UnixMicro() > maxLead.Microseconds() {
+		return wall
+	}
+	c.Observe(TimestampAt(micros/1000) + Timestamp(micros%1000*ticks/1000))
+	return time.UnixMicro(micros)
+}
+
 // physicalMillis returns the clock's time without its logical part, given that of the wall clock.
 func (c *Clock) physicalMillis(wall int64) int64 {
 	last := c.Last().Millis()

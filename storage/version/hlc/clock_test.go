@@ -36,3 +36,26 @@ func TestClocksThatAreAhead(t *testing.T) {
 		})
 	})
 }
+
+func TestCausalTimeFollowsItsMessages(t *testing.T) {
+	const maxLead = time.Second
+	wall := time.UnixMicro(1_700_000_000_000_000)
+	ahead := NewClock(func() time.Time { return wall.Add(30 * time.Millisecond) })
+	behind := NewClock(func() time.Time { return wall })
+	var last time.Time
+	for range 2000 {
+		for _, pair := range [][2]*Clock{{ahead, behind}, {behind, ahead}} {
+			now := pair[0].CausalTime(maxLead)
+			if !now.After(last) || now.Sub(wall) > maxLead {
+				t.Fatalf("at %v, %v follows %v", wall, now, last)
+			}
+			pair[1].Observe(pair[0].Now())
+			last = now
+		}
+		wall = wall.Add(997 * time.Microsecond)
+	}
+	behind.Observe(TimestampAt(wall.Add(time.Hour).UnixMilli()))
+	if now := behind.CausalTime(maxLead); !now.Equal(wall) {
+		t.Errorf("beside a wrong clock, the time is %v, want %v", now, wall)
+	}
+}
