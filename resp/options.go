@@ -82,8 +82,9 @@ type Options struct {
 	Databases int           // of the plain view, at most MaxDatabases; 0: DefaultDatabases
 	Redis70   func() bool   // whether to announce Redis 7.0, and leave the later fields out of replies; nil: never
 
-	// Standalone makes the plain view say that there is no cluster: see [dispatch.Caller.SeesCluster].
-	Standalone bool
+	// IsStandalone reports whether the plain view says that there is no cluster: see [dispatch.Caller.SeesCluster]. It
+	// fails while the node does not know. nil: there is one.
+	IsStandalone func() (bool, error)
 
 	// PipelineOrder is what a pipeline promises about commands on different slots.
 	PipelineOrder plan.Order

@@ -17,6 +17,7 @@ import (
 //	history  [format 1][u events][event]…            in order, none twice
 //	event    [id 8B LE][time 8B LE][kind 1B][u length][body]
 //	found    [cluster 8B LE][u n][s placement, layout][u partitions][u tokens]
+//	         and [1] with Standalone; before 0.15.0, this is part of Extra
 //	join     [s name][actor 8B LE][u weight][s zone]
 //	         with a site: the kind joinSite, and [s site] at the end
 //	ready    [s name][since 8B LE][ranges]
@@ -47,6 +48,8 @@ func formatOf(events []Event) byte {
 }
 
 const eventHeader = 8 + 8 + 1
+
+const standaloneMark = 1
 
 // eventSize returns the size of the first of some encoded events, which are valid.
 func eventSize(events []byte) int {
@@ -92,6 +95,9 @@ func appendBody(dst []byte, e *Event) []byte {
 		dst = codec.AppendBytes(dst, e.Config.placement())
 		dst = binary.AppendUvarint(dst, uint64(e.Config.Partitions))
 		dst = binary.AppendUvarint(dst, uint64(e.Config.Tokens))
+		if e.Config.Standalone {
+			dst = append(dst, standaloneMark)
+		}
 	case Join:
 		dst = codec.AppendBytes(dst, e.Name)
 		dst = binary.LittleEndian.AppendUint64(dst, e.Actor)
@@ -228,6 +234,9 @@ func (d *decoder) event() (e Event) {
 			Tokens:     body.uvarint(Slots),
 		}
 		e.Config.splitPlacement()
+		if len(body.Rest) > 0 && body.Rest[0] == standaloneMark {
+			e.Config.Standalone, body.Rest = true, body.Rest[1:]
+		}
 	case Join, joinSite:
 		e.Name = body.string(MaxName)
 		e.Actor = body.Uint64()

@@ -75,6 +75,9 @@ type Config struct {
 	Partitions int    // Q, a power of two up to Slots
 	Tokens     int    // of a node of weight 1; it has no effect under PlacementEqual
 	Layout     int    // which algorithm places ring partitions: a Layout constant
+	// Standalone is whether the plain ports say that there is no Redis Cluster, at the nodes without --addr-mode. It
+	// stands here so that every member knows it from the moment that it joins.
+	Standalone bool
 }
 
 // Flags returns the settings as the flags that a node is started with.

@@ -58,6 +58,7 @@ func drawEvents(t *rapid.T) []Event {
 				Tokens:     rapid.SampledFrom([]int{1, 8}).Draw(t, "tokens"),
 				Partitions: rapid.SampledFrom([]int{1, 4, 7, 8, 16, 64}).Draw(t, "partitions"),
 				Layout:     rapid.IntRange(0, 2).Draw(t, "layout"),
+				Standalone: e.Extra != nil || rapid.Bool().Draw(t, "standalone"), // a later field comes after this one
 			}
 		case Join:
 			e.Name, e.Actor = names.Draw(t, "name"), rapid.Uint64Range(1, 12).Draw(t, "actor")

@@ -163,16 +163,21 @@ func (a *Admin) configGet(caller *dispatch.Caller, args [][]byte) any {
 			}
 		}
 	}
+	seesCluster, err := caller.SeesCluster()
 	values := proto.Map{}
 	for _, name := range names {
-		values = append(values, name, c.shown(caller, c.byName[strings.ToLower(name)]))
+		if p := c.byName[strings.ToLower(name)]; err == nil || p.name != "cluster-enabled" {
+			values = append(values, name, c.shown(p, seesCluster))
+		} else if len(names) == 1 {
+			return err
+		}
 	}
 	return values
 }
 
 // shown returns a parameter's value for CONFIG GET. Programs judge by some parameters whether their
 // data are safe, so those say what the node does, whatever they have been set to.
-func (c *config) shown(to *dispatch.Caller, p *parameter) string {
+func (c *config) shown(p *parameter, seesCluster bool) string {
 	switch {
 	case p.name == "appendonly":
 		return yes
@@ -180,7 +185,7 @@ func (c *config) shown(to *dispatch.Caller, p *parameter) string {
 		return "always"
 	case p.name == "appendfsync":
 		return "everysec"
-	case p.name == "cluster-enabled" && !to.SeesCluster():
+	case p.name == "cluster-enabled" && !seesCluster:
 		return no
 	case p.name == EventsName:
 		return shownEvents(c.named(p.name))

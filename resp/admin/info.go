@@ -69,6 +69,9 @@ func (w *infoRequest) wants(s *infoSection) bool {
 // its own, which are shown by default.
 func (a *Admin) info(c *dispatch.Caller, args [][]byte) any {
 	wish := parseInfoRequest(args)
+	if _, err := c.SeesCluster(); err != nil && wish.named("Cluster") {
+		return err
+	}
 	more := a.opts.Node.Info()
 	var parts []string
 	for i := range infoSections {
@@ -173,7 +176,10 @@ func (a *Admin) infoLatencyStats(c *dispatch.Caller) (out []Field) {
 func (*Admin) infoCPU(*dispatch.Caller) []Field { return cpuFields() }
 
 func (*Admin) infoCluster(c *dispatch.Caller) []Field {
-	if !c.SeesCluster() {
+	switch seesCluster, err := c.SeesCluster(); {
+	case err != nil: // health checks need the other sections
+		return nil
+	case !seesCluster:
 		return zeros("cluster_enabled")
 	}
 	return []Field{line("cluster_enabled", 1)}

@@ -107,11 +107,15 @@ func (c *Caller) Value(key []byte) ([]byte, error) {
 	return v[0].Bytes(), nil
 }
 
-// SeesCluster reports whether the client is told that this is a Redis Cluster. By default the plain
-// view says so too, so that cluster clients can start there. But some programs name their keys
-// differently in a cluster, and would not find those that they have written to a lone Redis.
-func (c *Caller) SeesCluster() bool {
-	return c.Session.View == topology.ClusterView || !c.Server.Standalone
+// SeesCluster reports whether the client is told that this is a Redis Cluster. The plain view may say
+// so too, so that cluster clients can start there. Some programs name their keys by the answer, so a
+// node that does not know its cluster's mode yet gives none, but an error.
+func (c *Caller) SeesCluster() (bool, error) {
+	if c.Session.View == topology.ClusterView || c.Server.IsStandalone == nil {
+		return true, nil
+	}
+	isStandalone, err := c.Server.IsStandalone()
+	return err == nil && !isStandalone, err
 }
 
 // SlotTable returns the slot table as the client is shown it; nil before the node is a member.

@@ -51,8 +51,8 @@ type Server struct {
 	CurrentSettings *atomic.Pointer[Settings] // see Settings
 	Started         time.Time
 	TempFile        func() (output.TempFile, error)
-	MaxReply        int  // bytes of a reply that is put together in memory
-	Standalone      bool // see [Caller.SeesCluster]
+	MaxReply        int                  // bytes of a reply that is put together in memory
+	IsStandalone    func() (bool, error) // see [Caller.SeesCluster]
 
 	// Clients.
 	Logins   *login.Authenticator

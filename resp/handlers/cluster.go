@@ -29,7 +29,10 @@ const (
 // onlyInCluster returns a handler that refuses clients who are told that there is no cluster.
 func onlyInCluster(run dispatch.Handler) dispatch.Handler {
 	return func(c *dispatch.Caller, args [][]byte) any {
-		if !c.SeesCluster() {
+		switch seesCluster, err := c.SeesCluster(); {
+		case err != nil:
+			return err
+		case !seesCluster:
 			return errNoCluster
 		}
 		return run(c, args)

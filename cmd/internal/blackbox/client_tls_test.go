@@ -105,7 +105,7 @@ func (s *server) waitForReply(pattern string, command ...any) (found []string) {
 // the user that their certificate names, and also while a node restarts.
 func TestClientsOverTLS(t *testing.T) {
 	t.Parallel()
-	certs, c := makeClientCerts(t), newCluster(t, 3, "--tls-auth-clients-user", "CN")
+	certs, c := makeClientCerts(t), newCluster(t, 3, "--tls-auth-clients-user", "CN", "--addr-mode", "both")
 	for _, s := range c.nodes {
 		certs.serveAt(s, s.addr())
 	}
@@ -170,7 +170,7 @@ func TestTLSBesidePlainPorts(t *testing.T) {
 	} {
 		eventually(t, "the slots are at "+fmt.Sprint(ports), func() error { return namesOnly(t, rdb, ports) })
 	}
-	rdb := certs.clusterClient(t, n2.addr())
+	rdb := certs.clusterClient(t, n2.clusterAddr())
 	clusterClientPipelines(t, rdb)
 	size, err := rdb.DBSize(t.Context()).Result()
 	want(t, "DBSIZE of all masters", 300, size, err)

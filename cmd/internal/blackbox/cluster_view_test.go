@@ -18,10 +18,10 @@ import (
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
-// clusterClient returns a cluster-aware client whose seed address is a node's plain view.
+// clusterClient returns a cluster-aware client whose seed address is a node's cluster view.
 func clusterClient(t *testing.T, s *server, protocol int) *redis.ClusterClient {
 	rdb := redis.NewClusterClient(&redis.ClusterOptions{
-		Addrs: []string{s.addr()}, Protocol: protocol,
+		Addrs: []string{s.clusterAddr()}, Protocol: protocol,
 		MaxRedirects: 16, ClusterStateReloadInterval: 200 * time.Millisecond,
 	})
 	t.Cleanup(func() { rdb.Close() })
@@ -241,7 +241,9 @@ func writeAndRead(t *testing.T, rdb *redis.ClusterClient, w int, done *atomic.In
 // ledBy returns nil if, in the slot table of s, every slot has a master, and other is a master
 // exactly if leads is true.
 func ledBy(s, other *server, leads bool) error {
-	reply, err := s.try("CLUSTER", "SLOTS")
+	client := s.clusterPort()
+	defer client.Close()
+	reply, err := client.Do(s.t.Context(), "CLUSTER", "SLOTS").Result()
 	if err != nil {
 		return err
 	}
@@ -314,7 +316,7 @@ func TestRedisClusterTools(t *testing.T) {
 	t.Parallel()
 	schedule(t, few) // a node that a crowd starves is ejected, and then is no master
 	cli, bench := needClient(t, "redis-cli"), needClient(t, "redis-benchmark")
-	c := startCluster(t, 5)
+	c := startCluster(t, 5, "--addr-mode", "both")
 	port := strconv.Itoa(c.n(2).port + 3000)
 	for i := range 20 {
 		k := fmt.Sprint("tool:", i)

@@ -139,7 +139,7 @@ func TestFollowByScanReconciles(t *testing.T) {
 // TestVerifyNamesDifferences compares across encodings, and with a key that is read in pieces.
 func TestVerifyNamesDifferences(t *testing.T) {
 	t.Parallel()
-	from, to := startRedisServer(t), startCluster(t, 1).n(1)
+	from, to := startRedisServer(t), startCluster(t, 1, "--addr-mode", "both").n(1)
 	from.do("MSET value a type a missing a expiry a", "RPUSH order a b", "ZADD score 1 m", "SADD same 1 2 3",
 		"XADD group 1-1 f v", "XGROUP CREATE group g 0", "PFADD cached a b")
 	for i := range 10 {

@@ -37,7 +37,7 @@ func startNodeFleet(t *testing.T, nodes int, args ...string) *fleet {
 	c := newCluster(t, nodes, args...)
 	f := &fleet{t: t, firstPort: c.n(1).port}
 	for _, s := range c.nodes {
-		s.args = append(s.args, "--addr-mode", "standalone", "--sentinel-addr", s.addrAt(s.port+launch.SentinelOffset))
+		s.args = append(s.args, "--sentinel-addr", s.addrAt(s.port+launch.SentinelOffset))
 		f.machines = append(f.machines, s)
 	}
 	f.awaitWhole = func() {

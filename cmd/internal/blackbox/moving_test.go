@@ -43,7 +43,7 @@ func TestApplicationsMove(t *testing.T) {
 			"--tls-port", strconv.Itoa(port), "--tls-auth-clients", "no",
 			"--tls-cert-file", certs.path("node.crt"), "--tls-key-file", certs.path("node.key"),
 		})...)
-		c := newCluster(t, 3, "--tls-auth-clients", "no", "--addr-mode", "standalone")
+		c := newCluster(t, 3, "--tls-auth-clients", "no")
 		for i, s := range c.nodes {
 			certs.serveAt(s, fmt.Sprintf("127.0.0.1:%d", port+1+i))
 		}

@@ -108,7 +108,7 @@ func (s *server) wantStatus(code int, line string) {
 // says what to do.
 func TestReady(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
+	c := startCluster(t, 3, "--addr-mode", "both")
 	for _, s := range c.nodes {
 		s.wantReady("ok", "")
 	}

@@ -137,6 +137,15 @@ func (s *server) rdb() *redis.Client {
 	return s.client
 }
 
+// clusterPort returns a new client of the node's cluster view, which follows no redirection.
+func (s *server) clusterPort() *redis.Client {
+	o := s.options()
+	o.Addr = s.clusterAddr()
+	client := redis.NewClient(o)
+	s.t.Cleanup(func() { client.Close() })
+	return client
+}
+
 // options returns the options of a client that never retries, and that dials from the clients'
 // host.
 func (s *server) options() *redis.Options {

@@ -218,7 +218,7 @@ func TestManySiblingsAreNamed(t *testing.T) {
 	wantStatus(3, shown+" has 4 siblings")
 	wantStatus(3, `field "phones" of key "user" in database 0 has 3 siblings`)
 
-	hidden := fmt.Sprintf("a key in slot %v of database 0", n1.do("CLUSTER", "KEYSLOT", key))
+	hidden := fmt.Sprintf("a key in slot %v of database 0", n1.clusterPort().ClusterKeySlot(t.Context(), key).Val())
 	wantLabel(hidden)
 	n2.do("ACL", "SETUSER", "default", "resetkeys", "~user")
 	wantStatus(3, hidden+" has 4 siblings")

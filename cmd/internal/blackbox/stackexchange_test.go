@@ -34,9 +34,6 @@ func TestStackExchangeHandshake(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
 	c := newSentinelCluster(t)
-	for _, s := range c.nodes {
-		s.args = append(s.args, "--addr-mode", "standalone")
-	}
 	c.found()
 	for offset, want := range map[int]stackExchangeView{
 		0:                           {mode: "standalone", role: "master"},
@@ -132,14 +129,14 @@ func TestStackExchangeReadsReplicasDuringAStop(t *testing.T) {
 
 // replicasAndKeys returns a connection to a replica of each master, and some keys whose master is s.
 func replicasAndKeys(t *testing.T, s *server) (replicaOf map[string]redigo.Conn, keys []string) {
-	replicaOf, slots := map[string]redigo.Conn{}, map[string]int{}
+	replicaOf, slots, port := map[string]redigo.Conn{}, map[string]int{}, s.clusterPort()
 	for i := range 30 {
 		key := strconv.Itoa(i)
-		slots[key] = int(s.do("CLUSTER", "KEYSLOT", key).(int64))
+		slots[key] = int(port.ClusterKeySlot(t.Context(), key).Val())
 	}
 	eventually(t, "each master has a replica", func() error {
 		//lint:ignore SA1019 its rows name each master before its replicas
-		table, err := s.rdb().ClusterSlots(t.Context()).Result()
+		table, err := port.ClusterSlots(t.Context()).Result()
 		keys = nil
 		for _, row := range table {
 			if len(row.Nodes) < 2 {

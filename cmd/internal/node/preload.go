@@ -150,7 +150,7 @@ func (n *Node) servePreloader(ctx context.Context, flush bool) error {
 	settings := new(atomic.Pointer[dispatch.Settings])
 	settings.Store(&dispatch.Settings{MaxClients: clients.MaxClients, MaxValue: clients.MaxValue, TotalOutputLimit: clients.TotalOutputLimit})
 	o := n.serverOptions()
-	o.Settings, o.Standalone = settings, true
+	o.Settings, o.IsStandalone = settings, func() (bool, error) { return true, nil }
 	o.Logger = nil // the Preloader reports for itself, and its flush is no client's
 	server, err := resp.New(o)
 	if err != nil {

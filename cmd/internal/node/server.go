@@ -20,6 +20,7 @@ import (
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/delegate"
 	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
@@ -59,8 +60,19 @@ func (n *Node) serverOptions() resp.Options {
 		Bound:         n.bound, Dial: n.deps.Dial, Now: n.deps.Now, Logger: n.log.With("part", "resp"), Panics: n.panics, KeyRate: n.workload.KeyRate,
 		Access: n.access, Redis70: func() bool { return n.cfg.Redis70 || n.settings.AnnouncesRedis70() },
 		PipelineOrder: config.PipelineOrders[n.cfg.PipelineOrder],
-		Standalone:    n.cfg.AddrMode == config.ModeStandalone, Delegate: delegate.Client{Router: n.coordinator.Router, Manager: n.coordinator.Manager},
+		IsStandalone:  n.isStandalone, Delegate: delegate.Client{Router: n.coordinator.Router, Manager: n.coordinator.Manager},
 	}
+}
+
+// addrMode returns the mode of the plain view; "" while the node does not know it.
+func (n *Node) addrMode() string { return n.cfg.AddrModeIn(n.mesh.View().Ring) }
+
+func (n *Node) isStandalone() (bool, error) {
+	mode := n.addrMode()
+	if mode == "" {
+		return false, ring.ErrLoading
+	}
+	return mode == config.ModeStandalone, nil
 }
 
 // aclParser returns a parser for the server's commands and its current acl-pubsub-default.

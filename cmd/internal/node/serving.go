@@ -68,6 +68,9 @@ func (n *Node) serveRESP(ctx context.Context) error {
 	})
 	g.Go(func() error {
 		if await(ctx, n.mesh.Gossip.Joined()) && await(ctx, n.users.Learnt()) && await(ctx, n.preloaded) { // until then clients are told LOADING
+			if advice := n.cfg.SentinelWarning(n.addrMode()); advice != "" {
+				n.log.Warn(advice)
+			}
 			n.log.Info("ready to accept commands", n.ports.LogAttrs()...)
 		}
 		<-ctx.Done()

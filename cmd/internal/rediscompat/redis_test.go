@@ -227,7 +227,7 @@ const ownParameters = "max-data evict-databases announce-redis-version"
 // parameters that the start sets, or that describe this server, have other values.
 func TestParametersLikeRedis(t *testing.T) {
 	differ := map[string]bool{
-		"port": true, "dir": true, "unixsocket": true, "cluster-enabled": true, "proto-max-bulk-len": true, "bind": true,
+		"port": true, "dir": true, "unixsocket": true, "proto-max-bulk-len": true, "bind": true,
 		"cluster-port": true, "maxmemory-clients": true, "appendonly": true, "appendfsync": true,
 	}
 	all := func(dial fidelity.Dial) map[string]string {
@@ -277,11 +277,11 @@ func TestInfoLikeRedis(t *testing.T) {
 	}
 }
 
-// With --addr-mode standalone, no question shows a cluster at --addr, while --cluster-addr stays one.
+// In a new cluster, no question shows a cluster at --addr, while --cluster-addr stays one.
 func TestStandaloneLikeRedis(t *testing.T) {
 	t.Parallel()
 	cfg := config.Default()
-	cfg.Name, cfg.AddrMode = "n1", config.ModeStandalone
+	cfg.Name = "n1"
 	n, ours := launcher(nil).Serve(t, cfg)
 	compareScript(t, startRedis(t), ours, scriptOf(
 		"INFO cluster", "CONFIG GET cluster-enabled", "CLUSTER INFO", "CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES",

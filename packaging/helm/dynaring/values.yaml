@@ -114,7 +114,6 @@ networkPolicy:
 clusterView:
   enabled: false             # port 9379, or 9380 with TLS
   replicaPorts: false        # lists replicas to read from, at 19379 and 20379, or 19380 and 20380
-# With Sentinel, also set `addr-mode: standalone` in `config`, or some clients take their master for a cluster.
 sentinel:
   enabled: false             # port 26379, or 26380 with TLS; replicas are listed at 18379 or 18380
   masterName: mymaster

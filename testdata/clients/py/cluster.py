@@ -35,6 +35,6 @@ def run(port, nodes, from_replicas):
 
 
 if __name__ == "__main__":
-    ports = [int(p) for p in sys.argv[1:]]
+    ports = [int(p) + 3000 for p in sys.argv[1:]]  # the cluster ports
     for number, port in enumerate(ports):
         run(port, len(ports), from_replicas=number % 2 == 1)

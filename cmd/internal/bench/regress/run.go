@@ -44,7 +44,8 @@ func (s scenario) runRound(ctx context.Context, o measure.Options, hosts []*netl
 	for side := range clusters {
 		o.Binary, o.Members, o.Hosts, o.Port = programs[side], s.nodes, hosts, o.Port+side*system.Ports
 		c := &system.Cluster{Options: o, Args: strings.Fields(s.flags)}
-		for i := range s.nodes { // founders need not wait for each other's slots
+		c.Args = append(c.Args, "--addr-mode", "both") // for findLedTags
+		for i := range s.nodes {                       // founders need not wait for each other's slots
 			c.Args = append(c.Args, "--first-nodes", c.Name(i))
 		}
 		defer c.Stop()

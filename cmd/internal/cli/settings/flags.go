@@ -51,7 +51,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	c.Also = []string{"[::1]:6379"}
 	fs.Var(addresses{&c.Addr, &c.Also}, "addr", "`HOST:PORT,…` for Redis clients: any command for any key; the other\nnodes are told the first one; off: only --tls-addr")
 	fs.Var(oneOf{&c.AddrMode, []string{config.ModeBoth, config.ModeStandalone}}, "addr-mode",
-		"`both|standalone` whether cluster clients can start at --addr too,\nor it says, as a lone Redis does, that there is no cluster")
+		"`both|standalone` whether cluster clients can start at --addr too,\nor it says, as a lone Redis does, that there is no cluster\n(default: the cluster's, which is standalone in a new one)")
 	fs.Var(oneOf{&c.PipelineOrder, []string{config.OrderSlot, config.OrderSlotOnly, config.OrderStrict}}, "pipeline-order",
 		"`slot|slot-only|strict` which pipelined commands wait for earlier\nwrites to other hash slots: with slot, pushes and removals; with\nslot-only, just PUBLISH, scripts and transactions; with strict, all")
 	fs.BoolVar(&c.LeaseReads, "lease-reads", false, "a slot's leader answers its own clients' reads without another\nnode; after a pause that stops its clock, they can be stale")

@@ -20,7 +20,7 @@ const (
 	chart = lab.Root + "/packaging/helm/dynaring"
 	// small lets several releases fit the machines, and shortens the pauses of a rollout.
 	small    = "resources.requests.cpu=20m,minReadySeconds=3"
-	allPorts = "sentinel.enabled=true,clusterView.enabled=true,config.addr-mode=standalone"
+	allPorts = "sentinel.enabled=true,clusterView.enabled=true"
 	// patience bounds each wait, generously, for an overloaded machine.
 	patience = 5 * time.Minute
 )

@@ -85,7 +85,7 @@ func TestSentinelWarning(t *testing.T) {
 		{Config{AddrMode: ModeBoth, TLSSentinelAddr: "127.0.0.1:26380"}, true},
 		{Config{AddrMode: ModeStandalone, SentinelAddr: "127.0.0.1:26379"}, false},
 	} {
-		if got := c.cfg.SentinelWarning(); (got != "") != c.want {
+		if got := c.cfg.SentinelWarning(c.cfg.AddrMode); (got != "") != c.want {
 			t.Errorf("%+v: %q", c.cfg, got)
 		}
 	}

@@ -52,7 +52,7 @@ type Config struct {
 
 	Addr        string   // RESP, plain view: host:port, or Off
 	Also        []string // further addresses of the plain view
-	AddrMode    string   // of the plain view: ModeBoth or ModeStandalone
+	AddrMode    string   // of the plain view: ModeBoth or ModeStandalone; "": the cluster's
 	ClusterAddr string   // RESP, cluster view; default: Addr's port + 3000
 	ClusterAlso []string // further addresses of the cluster view; default: from Also, likewise
 
@@ -197,7 +197,6 @@ var PipelineOrders = map[string]plan.Order{OrderSlot: plan.DataFirst, OrderSlotO
 func Default() Config {
 	return Config{
 		Addr:           "127.0.0.1:6379",
-		AddrMode:       ModeBoth,
 		PipelineOrder:  OrderSlot,
 		ClientCerts:    ClientCerts{AuthClients: "yes", AuthClientsUser: "off"},
 		N:              3,
@@ -510,9 +509,21 @@ func (c Config) ChangedParameters(last Config, failed ...admin.Parameter) (group
 	return slices.DeleteFunc(append(groups, forTLS, forCluster), func(group []admin.Parameter) bool { return len(group) == 0 })
 }
 
+// AddrModeIn returns the mode of the node's plain view; "" if that is the cluster's, and r is nil because the node has none yet.
+func (c *Config) AddrModeIn(r *ring.Ring) string {
+	switch {
+	case c.AddrMode != "" || r == nil:
+		return c.AddrMode
+	case r.Config().Standalone:
+		return ModeStandalone
+	}
+	return ModeBoth
+}
+
 // RingConfig returns the configuration of the ring for a cluster that this node founds.
 func (c Config) RingConfig() ring.Config {
 	r := ring.Config{N: c.N, Placement: c.Placement, Partitions: c.Partitions, Layout: ring.LayoutEven}
+	r.Standalone = c.AddrMode != ModeBoth && !c.HoldsUpgrade() // the previous release would not obey it
 	if r.Placement != ring.PlacementEqual {
 		r.Tokens = c.Tokens
 	}

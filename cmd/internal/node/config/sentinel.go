@@ -31,8 +31,8 @@ func (c Config) SentinelConns(openFiles int) int {
 
 // SentinelWarning returns advice if the addresses that the Sentinel names look like a cluster, and otherwise "".
 // A Sentinel port does not change the mode, because cluster clients may start at --addr.
-func (c Config) SentinelWarning() string {
-	if !IsOn(c.SentinelAddr) && !IsOn(c.TLSSentinelAddr) || c.AddrMode == ModeStandalone {
+func (c Config) SentinelWarning(addrMode string) string {
+	if !IsOn(c.SentinelAddr) && !IsOn(c.TLSSentinelAddr) || addrMode == ModeStandalone {
 		return ""
 	}
 	return "the Sentinel names addresses that answer CLUSTER, so clients such as rueidis switch to cluster mode: " +

@@ -50,7 +50,7 @@ type Reporter struct {
 	Bound       *usage.Meter
 	Now         func() time.Time
 	R, W        int // this node's quorums
-	AddrMode    string
+	AddrMode    func() string
 	Databases   int
 	Durability  storage.Durability
 	NoDebug     bool
@@ -74,7 +74,7 @@ func (r *Reporter) Local() Record {
 	}
 	s.DiskFree, s.DiskSize = r.Store.DiskSpace()
 	r.ToDo.Set(report.HistoryLong, v.History.IsNearlyFull())
-	s.Tasks, s.AddrMode, s.Databases = r.tasks(&s), r.AddrMode, r.Databases
+	s.Tasks, s.AddrMode, s.Databases = r.tasks(&s), r.AddrMode(), r.Databases
 	s.Reads = ReadsByVersions(r.Coordinator.Stats())
 	maps.Copy(s.Incompatible, r.Mesh.OtherClusters())
 	secure := r.PeerTLS.Status()
