@@ -47,6 +47,8 @@ type Env struct {
 
 	// ConfirmedTime returns the latest time that a majority's clocks have reached; nil: Now.
 	ConfirmedTime func() time.Time
+	// Encodings returns the limits of the compact encodings; nil: Redis's defaults.
+	Encodings func() *EncodingLimits
 	// Events returns the enabled classes of keyspace events.
 	Events func() wire.Events
 	// Missed reports that a read has found no key.

@@ -276,7 +276,7 @@ const EventsName = "notify-keyspace-events"
 
 // NodeDefaultNames are those of the cluster's parameters for which each node goes by its own file, until
 // CONFIG SET gives the cluster a value.
-var NodeDefaultNames = []string{EventsName, minReplicasName, maxLagName}
+var NodeDefaultNames = append([]string{EventsName, minReplicasName, maxLagName}, encodingNames...)
 
 // ClusterParameterNames are the parameters that have one value for the whole cluster.
 var ClusterParameterNames = slices.Concat([]string{MaxmemoryName, RedisVersionName}, NodeDefaultNames, maxdata.ParameterNames)

@@ -66,12 +66,11 @@ func TestOnlyTheLastValueOfASafeguardCounts(t *testing.T) {
 var harmlessParameters = map[string]string{
 	"it tunes Redis's memory, encodings or threads": `active-defrag-cycle-max active-defrag-cycle-min active-defrag-ignore-bytes
 		active-defrag-max-scan-fields active-defrag-threshold-lower active-defrag-threshold-upper active-expire-effort activedefrag
-		activerehashing aof-rewrite-cpulist bgsave-cpulist bio-cpulist disable-thp dynamic-hz hash-max-listpack-entries
-		hash-max-listpack-value hll-sparse-max-bytes hz io-threads io-threads-do-reads jemalloc-bg-thread lazyfree-lazy-eviction
+		activerehashing aof-rewrite-cpulist bgsave-cpulist bio-cpulist disable-thp dynamic-hz
+		hll-sparse-max-bytes hz io-threads io-threads-do-reads jemalloc-bg-thread lazyfree-lazy-eviction
 		lazyfree-lazy-expire lazyfree-lazy-server-del lazyfree-lazy-user-del lazyfree-lazy-user-flush list-compress-depth
 		list-max-listpack-size max-new-connections-per-cycle max-new-tls-connections-per-cycle maxmemory-eviction-tenacity
-		maxmemory-samples server-cpulist set-max-intset-entries set-max-listpack-entries set-max-listpack-value
-		stream-node-max-bytes stream-node-max-entries zset-max-listpack-entries zset-max-listpack-value`,
+		maxmemory-samples server-cpulist stream-node-max-bytes stream-node-max-entries`,
 	"every write is in the data directory, which compacts itself, and a stop syncs it": `aof-disable-auto-gc
 		aof-rewrite-incremental-fsync aof-timestamp-enabled aof-use-rdb-preamble appendonly auto-aof-rewrite-min-size
 		auto-aof-rewrite-percentage no-appendfsync-on-rewrite rdb-del-sync-files rdb-save-incremental-fsync rdbcompression save

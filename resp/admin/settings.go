@@ -64,6 +64,7 @@ func (c *config) newSettings() (*dispatch.Settings, error) {
 		Histograms:       value("latency-tracking") == yes,
 		TotalOutputLimit: clientMemory(value("maxmemory-clients"), value(MaxmemoryName)),
 	}
+	s.Encodings = newEncodingLimits(number)
 	s.WritableReplicas = value("replica-read-only") == no
 	if number(maxLagName) > 0 { // as in Redis, 0 turns the safeguard off
 		s.MinReplicas = int(number(minReplicasName))
@@ -80,6 +81,22 @@ func (c *config) newSettings() (*dispatch.Settings, error) {
 		s.NormalLimit, err = outputLimit(value("client-output-buffer-limit"), "normal")
 	}
 	return s, err
+}
+
+// encodingNames are the parameters of [command.EncodingLimits]. They are the cluster's, because any owner may run a scan.
+var encodingNames = []string{
+	"hash-max-listpack-entries", "hash-max-listpack-value", "set-max-listpack-entries", "set-max-listpack-value",
+	"zset-max-listpack-entries", "zset-max-listpack-value", "set-max-intset-entries",
+}
+
+func newEncodingLimits(number func(name string) int64) *command.EncodingLimits {
+	limit := func(name string) int { return int(min(number(name), math.MaxInt32)) }
+	listpack := func(kind string) command.ListpackLimit {
+		return command.ListpackLimit{Entries: limit(kind + "-max-listpack-entries"), Bytes: limit(kind + "-max-listpack-value")}
+	}
+	return &command.EncodingLimits{
+		Hash: listpack("hash"), Set: listpack("set"), SortedSet: listpack("zset"), IntsetEntries: limit("set-max-intset-entries"),
+	}
 }
 
 // TLSSettings are the values of the parameters whose names begin with tls-.

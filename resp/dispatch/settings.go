@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/output"
@@ -33,6 +34,8 @@ type Settings struct {
 	TrackedKeys   int64         // most keys in the tracking table; 0: no limit
 	BusyThreshold time.Duration // after which a script makes others get BUSY; 0: never
 	Events        wire.Events   // what notify-keyspace-events says
+
+	Encodings *command.EncodingLimits // nil: Redis's defaults
 
 	CertificateUser bool // a client is logged in as the user that its certificate names
 	// MigrateTLS returns a new configuration for a connection of MIGRATE; nil: MIGRATE uses no TLS.

@@ -36,7 +36,7 @@ func parseScan(c *command.Call) error {
 		return err
 	}
 	if c.Cursor = scanCursor(sent); sent == 0 {
-		c.AllUpTo = EncodingWindow
+		c.AllUpTo = packedWindow(c.Kind, c.Env.EncodingLimits())
 	}
 	if o, err := parseScanOptions(c); err == nil {
 		c.Window = min(o.count, command.MaxParts) + version.ScanAhead
@@ -59,7 +59,7 @@ func scanCollection(tx *command.Tx, c *command.Call) command.Reply {
 		if err != nil {
 			return tx.Fail(err)
 		}
-		isSmall := v.Len() <= maxIntset && v.Loaded().Len() == v.Len() && isPacked(v, c.Env.AnnouncesRedis70())
+		isSmall := v.Loaded().Len() == v.Len() && isPacked(v, c.Env)
 		found := func(name, value []byte) {
 			if o.pattern != nil && !command.Glob(o.pattern, name) {
 				return

@@ -3,6 +3,7 @@ package datatype
 import (
 	"fmt"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/collectioncmd"
 	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -24,7 +25,7 @@ type Type struct {
 	// It is "" for a sequence.
 	Element string
 	// Encoding returns the reply of OBJECT ENCODING.
-	Encoding func(version.View) string
+	Encoding func(version.View, *command.EncodingLimits) string
 
 	// DumpElement appends a visible field to an RDB value. Only the field of a hash has an expiry.
 	DumpElement func(v *rdb.Value, name, value []byte, expiry int64)
@@ -60,7 +61,7 @@ var All = []*Type{
 	},
 	{
 		Kind: version.List, RDB: rdb.List, Title: "list", Events: "l",
-		Encoding:    func(version.View) string { return "quicklist" },
+		Encoding:    func(version.View, *command.EncodingLimits) string { return "quicklist" },
 		DumpElement: dumpListElement, Restore: restoreList, Copy: copyList,
 		Rebuild: rebuildList, Length: "llen",
 	},
@@ -78,7 +79,7 @@ var All = []*Type{
 	},
 	{
 		Kind: version.Stream, RDB: rdb.Stream, Title: "stream", Events: "t",
-		Encoding:    func(version.View) string { return "stream" },
+		Encoding:    func(version.View, *command.EncodingLimits) string { return "stream" },
 		DumpElement: streamcmd.DumpEntry, dumpMetadata: streamcmd.DumpMetadata, Restore: streamcmd.Restore, Copy: streamcmd.Copy,
 		ExportPage: streamcmd.ExportPage, ImportPage: streamcmd.ImportPage,
 		Rebuild: rebuildStream, Length: "xlen",

@@ -115,13 +115,13 @@ func ifExists(run func(*command.Tx, *command.Call) command.Reply) func(*command.
 
 // parseEncoding limits the load to as many elements as can affect the encoding.
 func parseEncoding(c *command.Call) error {
-	c.Window = collectioncmd.EncodingWindow
+	c.Window = collectioncmd.EncodingWindow(c.Env.EncodingLimits())
 	return nil
 }
 
-func objectEncoding(tx *command.Tx, _ *command.Call) command.Reply {
+func objectEncoding(tx *command.Tx, c *command.Call) command.Reply {
 	if k, _ := tx.Kind(); k != version.String {
-		return command.Bulk([]byte(datatype.Of(k).Encoding(tx.View())))
+		return command.Bulk([]byte(datatype.Of(k).Encoding(tx.View(), c.Env.EncodingLimits())))
 	}
 	if v, _ := tx.Excerpt(); v.IsShort() {
 		return command.Bulk([]byte(EncodingOf(v.Bytes)))

@@ -10,7 +10,8 @@
 // CONFIG SET that the cluster could not take. It keeps proposing the latter, and its file's
 // evict-databases. The change that sets max-data makes that node's values the cluster's.
 //
-// A node may always have its own notify-keyspace-events and min-replicas-… in the same way. Those of its file stay its own.
+// A node may always have its own notify-keyspace-events, min-replicas-… and limits of encodings in the same way.
+// Those of its file stay its own.
 //
 // An upgrade must never make the cluster announce a newer version of Redis than it did before.
 package clusterconfig
