@@ -39,10 +39,10 @@ type otherServer struct {
 func (o *otherServer) dial(context.Context, string) (net.Conn, error) {
 	ours, theirs := net.Pipe()
 	go func() {
-		defer theirs.Close()
-		replies := make(chan string, 100)
+		replies := make(chan string, 1000)
 		defer close(replies)
 		go func() {
+			defer theirs.Close()
 			for r := range replies {
 				theirs.Write([]byte(r))
 			}
@@ -186,6 +186,29 @@ func TestMigrateWhileOthersWrite(t *testing.T) {
 	writes = 1000
 	if got := n.do(ss, words("set a x"), words("migrate h 1 a 0 0"), words("get a")); string(got) != "+OK\r\n-"+errMigrateChanges+"\r\n$1\r\ny\r\n" {
 		t.Errorf("%q", got)
+	}
+}
+
+// All keys stay until the other server has the last one, also if they are too many to be sent under locks.
+func TestMigrateDeletesAllKeysTogether(t *testing.T) {
+	t.Parallel()
+	for _, count := range []int{5, 300} {
+		var n *fakeNode
+		var keys, pairs string
+		for i := range count {
+			keys, pairs = keys+fmt.Sprint(" k", i), pairs+fmt.Sprint(" k", i, " x")
+		}
+		other := &otherServer{answer: func(asked string) string {
+			if got := n.do(n.client(), words("exists k0")); string(got) != ":1\r\n" {
+				t.Errorf("the first key is gone at %s", asked)
+			}
+			return "+OK"
+		}}
+		n = newFake(t, 1, Options{Dial: other.dial}).nodes[0]
+		got := n.do(n.client(), words("mset"+pairs), words(`migrate h 1 "" 0 60000 keys`+keys), words("exists"+keys))
+		if string(got) != "+OK\r\n+OK\r\n:0\r\n" || len(other.asked) != 1+count {
+			t.Errorf("%q after %d commands", got, len(other.asked))
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package resp
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -19,10 +20,8 @@ import (
 // transaction.go runs them.
 
 const (
-	// maxTransaction is how many bytes of commands a client may queue. On a node with little
-	// memory the limit is lower, but at least minTransaction.
+	// maxTransaction is how many bytes of commands a client may queue. As a rule --request-memory allows fewer.
 	maxTransaction = 512 << 20
-	minTransaction = 64 << 20
 	// argumentCost is what an argument takes besides its bytes.
 	argumentCost = 24
 	// maxWatched is how many keys a client may watch.
@@ -64,8 +63,7 @@ func (b *batch) queueInMulti(r *dispatch.Command, args [][]byte, refused error) 
 		refused = command.CheckMemory(b.Keys.Env.RequestMemory, queued+callsCost(r, args))
 	}
 	if refused == nil {
-		most := max(minTransaction, min(maxTransaction, b.s.Settings().TotalOutputLimit/2))
-		refused = t.add(r, args, int(most))
+		refused = t.add(r, args)
 	}
 	if refused != nil {
 		t.broken = true
@@ -77,7 +75,7 @@ func (b *batch) queueInMulti(r *dispatch.Command, args [][]byte, refused error) 
 }
 
 // add adds a command to the transaction.
-func (t *multiQueue) add(r *dispatch.Command, args [][]byte, most int) error {
+func (t *multiQueue) add(r *dispatch.Command, args [][]byte) error {
 	if r.HasFlag("no_multi") || r.Name == "ssubscribe" || r.Name == "monitor" {
 		return dispatch.ErrNotInMulti
 	}
@@ -85,8 +83,8 @@ func (t *multiQueue) add(r *dispatch.Command, args [][]byte, most int) error {
 	for _, a := range args {
 		size += argumentCost + len(a)
 	}
-	if t.size += size; t.size > most {
-		return command.Fault(fmt.Sprintf("ERR the transaction is larger than the limit of %d bytes: send fewer commands after one MULTI, or %s", most, budget.WithoutMulti))
+	if t.size += size; t.size > maxTransaction {
+		return command.Fault(fmt.Sprintf("ERR the transaction is larger than the limit of %d bytes: send fewer commands after one MULTI, or %s", maxTransaction, budget.WithoutMulti))
 	}
 	t.subscribes = t.subscribes || r.WhileSubscribed && r.Name != "ping"
 	if !t.broken { // else EXEC will fail, and needs no commands
@@ -150,8 +148,22 @@ func execMulti(b *batch, _ [][]byte) any {
 	case b.crossesSlots(t):
 		return command.ErrCrossSlot
 	}
+	if err := t.checkAtomic(len(keys) > 0); err != nil {
+		return b.abortMulti(err)
+	}
 	b.AuthorizeQueued(t.commands)
 	return b.runQueued(t, keys)
+}
+
+// checkAtomic refuses a transaction with a command that cannot take effect together with other commands, or with the
+// check of watched keys.
+func (t *multiQueue) checkAtomic(watches bool) error {
+	at := slices.IndexFunc(t.commands, func(c dispatch.Invocation) bool { return c.Command.AloneInMulti })
+	if at < 0 || len(t.commands) == 1 && !watches {
+		return nil
+	}
+	name := strings.ToUpper(strings.ReplaceAll(t.commands[at].Command.Name, "|", " "))
+	return command.Fault(name + " cannot be atomic with other commands or WATCH: send it without MULTI (in redis-py: pipeline(transaction=False))")
 }
 
 // crossesSlots reports whether a transaction has several slots although its client's view allows only one.

@@ -29,6 +29,7 @@ type Command struct {
 	IsScript bool                                  // Run runs a script or a function
 	FindKeys func(args [][]byte) (first, last int) // nil: Spec.Keys locates the keys
 
+	AloneInMulti    bool // it writes what no transaction can undo, so a MULTI may have nothing else
 	WhileSubscribed bool // allowed in RESP2 while the client is subscribed
 	NeverQueued     bool // runs at once, even after MULTI
 	Immediate       bool // Run uses nothing but the session, so it need not wait for the commands before it

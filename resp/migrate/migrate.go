@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"math"
@@ -13,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/rdb"
@@ -20,8 +22,8 @@ import (
 
 // MIGRATE is a transaction: while keys are in transit, their slots are locked, and writers
 // wait. A plain SET does not wait if another owner takes it, so a key is deleted only if it is
-// unchanged; else it is sent again. A large key is sent without locks, and only its deletion is
-// a transaction.
+// unchanged; else it is sent again. Keys that are too large or too many for that are sent ahead,
+// without locks. The transaction then sends those that have changed since, and deletes all.
 
 const (
 	// maxTransfer is how long a group of keys may be in transit while their slots are locked.
@@ -33,7 +35,7 @@ const (
 	maxLockedBytes = 8 << 20
 	// migrateTimeout is what Redis takes for a timeout of 0 or less.
 	migrateTimeout = time.Second
-	// maxResent is how often a group is sent again because its keys have changed meanwhile.
+	// maxResent is how often keys are sent again because they have changed meanwhile.
 	maxResent = 20
 
 	errMigrateKeys    = command.Fault("ERR When using MIGRATE KEYS option, the key argument must be set to the empty string")
@@ -54,10 +56,23 @@ type migration struct {
 	inScript bool
 	auth     [][]byte // the arguments of AUTH; none: it is not needed
 
-	target   *target
-	onTarget map[string]bool // keys of the current group that the target has
-	refused  error           // the target's first error reply for a key
-	broken   error           // why the connection to the target is unusable
+	target  *target
+	sent    map[string]sentKey
+	refused error // the target's first error reply for a key
+	broken  error // why the connection to the target is unusable
+}
+
+// sentKey is what is known of a key that has been read for the target.
+type sentKey struct {
+	state    []byte // the reply to [command.Watch] at that time
+	onTarget bool   // the target has accepted some value of it
+	accepted bool   // that is the value of this state, and the key has not been seen to change
+}
+
+// group is keys that are read and sent together.
+type group struct {
+	keys [][]byte
+	size int64
 }
 
 // migrateKeys returns where MIGRATE's keys are: there is one, unless KEYS is among the options.
@@ -78,7 +93,7 @@ func migrateKeys(args [][]byte) (first, last int) {
 }
 
 func parseMigrate(c *dispatch.Caller, args [][]byte) (*migration, error) {
-	m := &migration{c: c, keys: args[3:4], onTarget: map[string]bool{}, inScript: c.Keys.Txn() != nil}
+	m := &migration{c: c, keys: args[3:4], sent: map[string]sentKey{}, inScript: c.Keys.Txn() != nil}
 	for i := 6; i < len(args); i++ {
 		left := len(args) - 1 - i
 		switch {
@@ -95,7 +110,7 @@ func parseMigrate(c *dispatch.Caller, args [][]byte) (*migration, error) {
 		case command.Is(args[i], "KEYS") && len(args[3]) > 0:
 			return nil, errMigrateKeys
 		case command.Is(args[i], "KEYS"):
-			m.keys, i = args[i+1:], len(args)
+			m.keys, i = distinct(args[i+1:]), len(args)
 		default:
 			return nil, command.ErrSyntax
 		}
@@ -108,6 +123,16 @@ func parseMigrate(c *dispatch.Caller, args [][]byte) (*migration, error) {
 		m.timeout = migrateTimeout
 	}
 	return m, err
+}
+
+// distinct returns keys without repetitions, in their order.
+func distinct(keys [][]byte) [][]byte {
+	seen := map[string]bool{}
+	return slices.DeleteFunc(slices.Clone(keys), func(k []byte) bool {
+		isRepeated := seen[string(k)]
+		seen[string(k)] = true
+		return isRepeated
+	})
 }
 
 // Dialer connects to another server.
@@ -130,7 +155,7 @@ func Command(dial Dialer) dispatch.Command {
 			Summary: "Send keys to another server", Cost: spec.ValueSize,
 			Differs: "in a script only with REPLACE, as scripts may be rerun",
 		},
-		Run: run, FindKeys: migrateKeys,
+		Run: run, FindKeys: migrateKeys, AloneInMulti: true,
 	}
 }
 
@@ -147,11 +172,10 @@ func migrate(c *dispatch.Caller, dial Dialer, args [][]byte) any {
 			return err
 		}
 	}
-	usage := make([][][]byte, len(m.keys))
-	for i, k := range m.keys {
-		usage[i] = [][]byte{[]byte("memory"), []byte("usage"), k}
+	if err := command.CheckMemory(c.Keys.Env.RequestMemory, budget.PerCall*len(m.keys)); err != nil {
+		return err
 	}
-	sizes, err := c.Ask(usage...)
+	sizes, err := m.askEach(m.keys, "memory", "usage")
 	if err != nil {
 		return err
 	}
@@ -165,27 +189,9 @@ func migrate(c *dispatch.Caller, dial Dialer, args [][]byte) any {
 	if err := m.handshake(); err != nil {
 		return err
 	}
-	for most, again := 1, 0; len(m.keys) > 0 && m.broken == nil; {
-		n, size := 1, sizes[0].Int()
-		for ; n < min(most, len(m.keys)) && size+sizes[n].Int() <= maxLockedBytes; n++ {
-			size += sizes[n].Int()
-		}
-		switch err := m.moveKeys(m.keys[:n], size <= maxLockedBytes || m.inScript); {
-		case err == command.ErrChanged && again < maxResent:
-			again++
-			most = (n + 1) / 2
-			continue
-		case err == command.ErrChanged:
-			return errMigrateChanges
-		case err != nil:
-			return err
-		}
-		for _, k := range m.keys[:n] {
-			delete(m.onTarget, string(k))
-		}
-		m.keys, sizes, again, most = m.keys[n:], sizes[n:], 0, min(4*n, maxMigrated)
-	}
-	switch {
+	switch err := m.moveKeys(); {
+	case err != nil:
+		return err
 	case m.refused != nil:
 		return m.refused
 	case m.broken != nil:
@@ -217,54 +223,127 @@ func (m *migration) handshake() error {
 	return err
 }
 
-// moveKeys moves a group of keys. With locked, their slots are locked during the transfer.
-// After an error no key has been deleted.
-func (m *migration) moveKeys(keys [][]byte, locked bool) (err error) {
-	var reads [][][]byte
+// moveKeys sends the keys, and deletes those that the target has accepted. After an error no key has been deleted.
+func (m *migration) moveKeys() error {
 	var slots []uint16
-	for _, k := range keys {
-		for _, name := range []string{command.Watch, m.dumpCommand(), "pttl"} {
-			reads = append(reads, [][]byte{[]byte(name), k})
-		}
+	for _, k := range m.keys {
 		slots = append(slots, ring.Slot(k))
 	}
-	slices.Sort(slots)
-	slots = slices.Compact(slots)
-	var values []command.Reply
-	transact := func(body func(*txn.Txn) error) error {
-		return m.c.Pipeline().Transact(m.c.Context, txn.Options{Slots: slots}, body)
-	}
-	if locked {
-		err = transact(func(*txn.Txn) error {
-			if values, err = m.c.Ask(reads...); err == nil && !m.copies {
-				_, err = m.c.Ask(m.sendKeys(keys, values)...)
-			}
+	for range 1 + maxResent {
+		sentAhead, err := m.sendAhead()
+		if err != nil || sentAhead && m.copies && len(m.keys) == 1 { // any state of a single key is a snapshot
 			return err
-		})
-	} else if values, err = m.c.Ask(reads...); err == nil && !m.copies {
-		deletes := m.sendKeys(keys, values)
-		err = transact(func(*txn.Txn) error {
-			_, err := m.c.Ask(deletes...)
+		}
+		if err := m.c.Pipeline().Transact(m.c.Context, txn.Options{Slots: slots}, m.sendRestAndDelete); err != command.ErrChanged {
 			return err
-		})
+		}
 	}
-	if err == nil && m.copies {
-		m.sendKeys(keys, values)
+	return errMigrateChanges
+}
+
+// sendAhead sends the keys without locks if that would take too long with them, and reports whether it has.
+func (m *migration) sendAhead() (bool, error) {
+	groups, err := m.unsentGroups()
+	if err != nil || m.maySendUnderLocks(groups) {
+		return false, err
 	}
+	return true, m.sendGroups(groups)
+}
+
+// sendRestAndDelete is the body of the transaction.
+func (m *migration) sendRestAndDelete(*txn.Txn) error {
+	groups, err := m.unsentGroups()
+	if err != nil {
+		return err
+	}
+	if !m.maySendUnderLocks(groups) {
+		return command.ErrChanged
+	}
+	if err := m.sendGroups(groups); err != nil || m.copies {
+		return err
+	}
+	_, err = m.c.Ask(m.deletes()...)
 	return err
 }
 
-// sendKeys sends keys to the target. values has each key's state, dump and TTL. It returns the
-// commands that delete the keys which the target has accepted.
-func (m *migration) sendKeys(keys [][]byte, values []command.Reply) (deletes [][][]byte) {
-	if m.broken != nil {
-		return nil
+// maySendUnderLocks reports whether groups are soon sent. A script has its locks in any case.
+func (m *migration) maySendUnderLocks(groups []group) bool {
+	return m.inScript || len(groups) == 0 || len(groups) == 1 && groups[0].size <= maxLockedBytes
+}
+
+// unsentGroups returns the keys that have not been sent as they are now, in groups.
+func (m *migration) unsentGroups() (groups []group, _ error) {
+	keys, err := m.unsentKeys()
+	if err != nil || m.broken != nil {
+		return nil, err
 	}
+	sizes, err := m.askEach(keys, "memory", "usage")
+	if err != nil {
+		return nil, err
+	}
+	for i, k := range keys {
+		if n := len(groups); n == 0 || len(groups[n-1].keys) == maxMigrated || groups[n-1].size+sizes[i].Int() > maxLockedBytes {
+			groups = append(groups, group{})
+		}
+		last := &groups[len(groups)-1]
+		last.keys, last.size = append(last.keys, k), last.size+sizes[i].Int()
+	}
+	return groups, nil
+}
+
+// unsentKeys returns the keys that are new or have changed, and notes that the target lacks their values.
+func (m *migration) unsentKeys() (keys [][]byte, _ error) {
+	states, err := m.askEach(m.keys, command.Watch)
+	if err != nil {
+		return nil, err
+	}
+	for i, k := range m.keys {
+		if was := m.sent[string(k)]; was.state == nil || !bytes.Equal(was.state, states[i].Bytes()) {
+			keys, m.sent[string(k)] = append(keys, k), sentKey{onTarget: was.onTarget}
+		}
+	}
+	return keys, nil
+}
+
+// askEach runs a command for each key, which is its last argument.
+func (m *migration) askEach(keys [][]byte, words ...string) ([]command.Reply, error) {
+	reads := make([][][]byte, len(keys))
+	for i, k := range keys {
+		for _, word := range words {
+			reads[i] = append(reads[i], []byte(word))
+		}
+		reads[i] = append(reads[i], k)
+	}
+	return m.c.Ask(reads...)
+}
+
+// sendGroups reads and sends one group after the other, until the connection breaks.
+func (m *migration) sendGroups(groups []group) error {
+	for i := 0; i < len(groups) && m.broken == nil; i++ {
+		var reads [][][]byte
+		for _, k := range groups[i].keys {
+			for _, name := range []string{command.Watch, m.dumpCommand(), "pttl"} {
+				reads = append(reads, [][]byte{[]byte(name), k})
+			}
+		}
+		values, err := m.c.Ask(reads...)
+		if err != nil {
+			return err
+		}
+		m.sendKeys(groups[i].keys, values)
+	}
+	return nil
+}
+
+// sendKeys sends keys to the target. values has each key's state, dump and TTL.
+func (m *migration) sendKeys(keys [][]byte, values []command.Reply) {
 	var transfers []transfer
 	for i, k := range keys {
-		state, value, ttl := values[3*i].Bytes(), &values[3*i+1], values[3*i+2].Int()
+		state, value, ttl := append([]byte{}, values[3*i].Bytes()...), &values[3*i+1], values[3*i+2].Int()
+		onTarget := m.sent[string(k)].onTarget
+		m.sent[string(k)] = sentKey{state: state, onTarget: onTarget}
 		if value.IsNull() || ttl == -2 { // it has expired
-			if m.onTarget[string(k)] && m.refused == nil { // it stays on the target: another MIGRATE may have moved it there
+			if onTarget && m.refused == nil { // it stays on the target: another MIGRATE may have moved it there
 				m.refused = errMigrateGone
 			}
 			continue
@@ -272,13 +351,23 @@ func (m *migration) sendKeys(keys [][]byte, values []command.Reply) (deletes [][
 		transfers = append(transfers, transfer{key: k, state: state, payload: value.Bytes(), ttl: max(ttl, 0)})
 	}
 	for _, t := range m.restoreAll(transfers) {
-		m.onTarget[string(t.key)] = true
-		if !m.inScript { // a script cannot resend: a SET that it has not seen is ordered after it
-			deletes = append(deletes, [][]byte{[]byte(command.Unchanged), t.key, t.state})
-		}
-		deletes = append(deletes, [][]byte{[]byte("del"), t.key})
+		m.sent[string(t.key)] = sentKey{state: t.state, onTarget: true, accepted: true}
 	}
-	return deletes
+}
+
+// deletes returns the commands that delete the keys which the target has accepted.
+func (m *migration) deletes() (commands [][][]byte) {
+	for _, k := range m.keys {
+		sent := m.sent[string(k)]
+		if !sent.accepted {
+			continue
+		}
+		if !m.inScript { // a script cannot resend: a SET that it has not seen is ordered after it
+			commands = append(commands, [][]byte{[]byte(command.Unchanged), k, sent.state})
+		}
+		commands = append(commands, [][]byte{[]byte("del"), k})
+	}
+	return commands
 }
 
 // transfer is a key on its way to the target.
@@ -292,7 +381,7 @@ type transfer struct {
 func (m *migration) restoreAll(transfers []transfer) (accepted []transfer) {
 	for _, t := range transfers {
 		restore := [][]byte{[]byte("RESTORE"), t.key, strconv.AppendInt(nil, t.ttl, 10), t.payload}
-		if m.replaces || m.onTarget[string(t.key)] { // the transaction may be retried
+		if m.replaces || m.sent[string(t.key)].onTarget { // the transaction may be retried
 			restore = append(restore, []byte("REPLACE"))
 		}
 		m.target.queueCommand(restore...)

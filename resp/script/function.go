@@ -63,7 +63,7 @@ func (s *Runner) functionCommands() []dispatch.Command {
 				Syntax:  "[REPLACE] function-code",
 				Summary: "Install a library on all nodes", Cost: spec.AllNodes,
 			},
-			Run: s.loadFunctions,
+			Run: s.loadFunctions, AloneInMulti: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -72,7 +72,7 @@ func (s *Runner) functionCommands() []dispatch.Command {
 				Syntax:  "library-name",
 				Summary: "Uninstall a library", Cost: spec.AllNodes,
 			},
-			Run: s.deleteFunctions,
+			Run: s.deleteFunctions, AloneInMulti: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -82,7 +82,7 @@ func (s *Runner) functionCommands() []dispatch.Command {
 				Summary: "Uninstall all libraries", Cost: spec.AllNodes,
 				Differs: "ASYNC has no effect",
 			},
-			Run: s.flushFunctions,
+			Run: s.flushFunctions, AloneInMulti: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -108,7 +108,7 @@ func (s *Runner) functionCommands() []dispatch.Command {
 				Syntax:  "serialized-value policy=[FLUSH | APPEND | REPLACE]",
 				Summary: "Import what FUNCTION DUMP exported", Cost: spec.AllNodes,
 			},
-			Run: s.restoreFunctions,
+			Run: s.restoreFunctions, AloneInMulti: true,
 		},
 		{
 			Spec: spec.Spec{
