@@ -162,6 +162,43 @@ func TestReadAcrossSlotsHasOneMoment(t *testing.T) {
 	})
 }
 
+// A read that outlasts its locks is refused if its keys change meanwhile, and only then.
+func TestLongReadIsWholeOrRefused(t *testing.T) {
+	ordered(t, func(r *rig, _ func(*node, string) string, _, second, third *node) {
+		other, w, run := r.keyLedBy(second), r.watcher(third), r.transactions()
+		read := func(pause time.Duration) (first, last string, err error) {
+			err = w.ReadAtOneMoment(context.Background(), func() error {
+				first = string(w.ask("get", "k"))
+				time.Sleep(pause)
+				last = string(w.ask("get", other))
+				w.ask("get", "k")
+				return nil
+			})
+			return first, last, err
+		}
+		const tooLong = maxLockedRead + 5*time.Second
+		if _, _, err := read(tooLong); err != nil {
+			t.Errorf("a long read of quiet keys: %v", err)
+		}
+		ctx, stop := context.WithCancel(context.Background())
+		var writer sync.WaitGroup
+		defer writer.Wait()
+		defer stop()
+		writer.Go(func() {
+			for i := 1; ctx.Err() == nil; i++ {
+				run(second, fmt.Sprint("SET k ", i), fmt.Sprint("SET ", other, " ", i))
+				time.Sleep(time.Second)
+			}
+		})
+		if first, last, err := read(3 * time.Second); err != nil || first != last {
+			t.Errorf("a read within the limit sees %s and %s, %v", first, last, err)
+		}
+		if first, last, err := read(tooLong); err != errLongRead {
+			t.Errorf("a read beyond the limit sees %s and %s, %v", first, last, err)
+		}
+	})
+}
+
 // The values that were read all held at the start, whatever is written while the read waits for a peer.
 func TestLaterWritesRepeatNoRead(t *testing.T) {
 	ordered(t, func(r *rig, do func(*node, string) string, leader, second, third *node) {
