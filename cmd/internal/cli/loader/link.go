@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
@@ -175,8 +176,10 @@ func isReplyOf(err error, beginnings []string) bool {
 	return isReply(err) && slices.ContainsFunc(beginnings, func(b string) bool { return strings.HasPrefix(text, b) })
 }
 
-// lacksMemory reports whether a node has refused a request for its --request-memory.
-func lacksMemory(err error) bool { return redis.HasErrorPrefix(err, budget.ErrRefused.Error()) }
+// lacksMemory reports whether a node has refused a request for its --request-memory, or a transaction for its size.
+func lacksMemory(err error) bool {
+	return redis.HasErrorPrefix(err, budget.ErrRefused.Error()) || err != nil && err.Error() == txn.ErrTooLarge.Error()
+}
 
 // IsTransient reports whether a command may succeed if it is sent again. It may also have taken
 // effect already.

@@ -160,7 +160,31 @@ func (s *logSurvey) addCommand(db int, args [][]byte) {
 
 func asClient(logged [][][]byte) (commands [][][]byte) {
 	for _, args := range logged {
-		commands = append(commands, aof.AsClient(args)...)
+		for _, args := range aof.AsClient(args) {
+			commands = append(commands, splitByKeys(args)...)
+		}
+	}
+	return commands
+}
+
+// maxReplayedKeys bounds the keys of a DEL or MSET, which the cluster would refuse beyond the limits of a transaction.
+const maxReplayedKeys = 512
+
+// splitByKeys returns a DEL, UNLINK or MSET of very many keys as several commands.
+func splitByKeys(args [][]byte) (commands [][][]byte) {
+	if len(args) <= 1+maxReplayedKeys {
+		return [][][]byte{args}
+	}
+	most := maxReplayedKeys
+	switch commandName(args) {
+	case "del", "unlink":
+	case "mset":
+		most *= 2
+	default:
+		return [][][]byte{args}
+	}
+	for some := range slices.Chunk(args[1:], most) {
+		commands = append(commands, slices.Concat(args[:1], some))
 	}
 	return commands
 }

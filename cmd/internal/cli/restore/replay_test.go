@@ -2,6 +2,7 @@ package restore
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -53,4 +54,19 @@ func TestKeysAreWrittenWhereSwapsLeaveThem(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A logged DEL or MSET of any size is replayed in commands that the cluster accepts.
+func TestLongCommandsAreSplitByKeys(t *testing.T) {
+	t.Parallel()
+	rest := bytes.Fields(bytes.Repeat([]byte("k v "), maxReplayedKeys+1))
+	for name, want := range map[string][]int{"MSET": {2 * maxReplayedKeys, 2}, "del": {maxReplayedKeys, maxReplayedKeys, 2}, "RPUSH": {len(rest)}} {
+		var got []int
+		for _, args := range splitByKeys(append([][]byte{[]byte(name)}, rest...)) {
+			got = append(got, len(args)-1)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s has %v arguments, want %v", name, got, want)
+		}
+	}
 }

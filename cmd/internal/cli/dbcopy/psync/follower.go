@@ -19,7 +19,7 @@ const (
 	// A batch ends at the first of these limits, but never inside a transaction of the source.
 	batchWrites = 2000
 	batchBytes  = 1 << 20
-	// A transaction of the source that exceeds one of these might not be atomic in the target.
+	// A transaction of the source that exceeds one of these might be refused by the target.
 	// Its keys are copied instead.
 	maxTransactionWrites = 30_000
 	maxTransactionBytes  = 8 << 20
