@@ -1,13 +1,17 @@
 package coordinator
 
 import (
+	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
@@ -92,6 +96,38 @@ func TestLargeOneSlotTransactionHasARecord(t *testing.T) {
 		}
 		if failed := failures(run(n, slices.Repeat([]string{push}, 2000)...)); failed[txn.ErrUncertain.Error()] != 2000 {
 			t.Errorf("a large transaction commits without its record: %v", failed)
+		}
+	})
+}
+
+// A write waits for a large transaction for longer than it may wait at a leader, and comes after it.
+func TestWriteWaitsForLargeTransaction(t *testing.T) {
+	testenv.Medium(t)
+	bubble(t, 3, Options{}, func(r *rig) {
+		run, n := r.transactions(), r.follower("{t}")
+		commands := []string{"SET {t}n 10"}
+		for i := range 20_000 { // whose record may take that long
+			commands = append(commands, fmt.Sprintf("SET {t}%d 1", i))
+		}
+		r.mu.Lock()
+		r.busy = true
+		r.mu.Unlock()
+		r.setFate(func(_, _ string, kind uint8) (f fate) {
+			if kind == peer.KindCommitRecord {
+				f.delayReply = wire.MaxForwarded + time.Second
+			}
+			return f
+		})
+		var writer sync.WaitGroup
+		writer.Go(func() {
+			time.Sleep(100 * time.Millisecond)
+			if err := run(n, "INCR {t}n")[0].Failed(); err != nil {
+				t.Error("the write has failed:", err)
+			}
+		})
+		failed := failures(run(n, commands...))
+		if writer.Wait(); len(failed) > 0 || r.number(n, "{t}n") != 11 {
+			t.Errorf("the counter is %d, %v", r.number(n, "{t}n"), failed)
 		}
 	})
 }

@@ -115,3 +115,36 @@ func TestMultiPublishesInOrder(t *testing.T) {
 		}
 	})
 }
+
+// A command that no transaction can undo runs in a MULTI only by itself.
+func TestCommandsThatAreAloneInMulti(t *testing.T) {
+	n := newFake(t, 1, Options{}).nodes[0]
+	do := func(text string) string {
+		var commands [][][]byte
+		for line := range strings.SplitSeq(text, ";") {
+			commands = append(commands, words(line))
+		}
+		return string(n.do(n.client(), commands...))
+	}
+	for _, alone := range []string{"MIGRATE h 1 none 0 0", "FUNCTION FLUSH", "FUNCTION DELETE lib", "FUNCTION LOAD x", "FUNCTION RESTORE x"} {
+		for _, before := range []string{"MULTI;SET k 1;", "WATCH k;MULTI;"} {
+			if got := do(before + alone + ";EXEC;EXISTS k"); !strings.Contains(got, "-EXECABORT") || !strings.HasSuffix(got, "\r\n:0\r\n") {
+				t.Errorf("%s%s: %q", before, alone, got)
+			}
+		}
+		if got := do("MULTI;" + alone + ";EXEC"); got != "+OK\r\n+QUEUED\r\n*1\r\n"+do(alone) {
+			t.Errorf("%s: %q", alone, got)
+		}
+	}
+}
+
+// If the commit fails, EXEC has one error, in one slot too, and nothing is published.
+func TestExecFailsAsAWhole(t *testing.T) {
+	for _, second := range []string{"GET {t}a", "SET {t}b 1", "SET other 1", "PUBLISH news 1"} {
+		n := newFake(t, 1, Options{}).nodes[0]
+		n.owner = func(uint16, command.Class) string { return "" }
+		if got := n.do(n.client(), words("MULTI"), words("SET {t}a 1"), words(second), words("EXEC")); !bytes.HasPrefix(got, []byte("+OK\r\n+QUEUED\r\n+QUEUED\r\n-NOQUORUM")) {
+			t.Errorf("with %s: %q", second, got)
+		}
+	}
+}

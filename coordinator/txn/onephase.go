@@ -2,12 +2,14 @@ package txn
 
 import (
 	"cmp"
+	"errors"
 	"iter"
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/panics"
 )
 
@@ -101,6 +103,35 @@ func (c *slotCommit) allFailed(is func(error) bool) bool {
 	return !slices.ContainsFunc(c.calls, func(call *command.Call) bool {
 		return call.More == 0 && (call.Failed() == nil || !is(call.Failed()))
 	})
+}
+
+// checkOutcome fails a transaction as a whole if its one-phase commit has failed, which the leader reports for each call.
+// A write that has succeeded beside such an error shows that the error is only its call's, unless the commit is uncertain.
+// The job that a call has popped is delivered in any case.
+func (t *Txn) checkOutcome(calls []*command.Call) error {
+	var failure error
+	hasWritten := false
+	for _, c := range calls {
+		switch err := c.Failed(); {
+		case c.More > 0:
+		case err == nil:
+			hasWritten = hasWritten || c.Class != command.Reading
+		case isUncertain(err), failure == nil && (route.IsNodeFault(err) || budget.IsRefusal(err)):
+			failure = err
+		}
+	}
+	if failure == nil || hasWritten && (!isUncertain(failure) || slices.ContainsFunc(calls, (*command.Call).HasPopped)) {
+		return nil
+	}
+	return t.Abort(failure)
+}
+
+// isUncertain reports whether a write that has failed, at this node or another, may be stored.
+func isUncertain(err error) bool {
+	if reply, ok := errors.AsType[command.Fault](err); ok {
+		return reply.Code() == "UNCERTAIN"
+	}
+	return errors.As(err, new(*route.UncertainError))
 }
 
 func setError(calls []*command.Call, err error) {
