@@ -21,7 +21,7 @@ func (p *Pipeline) Plan(transactions []plan.Transaction) plan.Plan {
 		p.Calls[i].MayChunk, p.Calls[i].MayDefer = true, true
 	}
 	p.schedule(byClass, transactions)
-	if p.plan.Join != plan.Never && (p.TwoSites || p.Cluster.Ejection() != (outlier.Ejection{})) {
+	if p.plan.Join != plan.Never && (p.TwoSites && p.plan.Order != plan.Strict || p.Cluster.Ejection() != (outlier.Ejection{})) {
 		p.plan.Join = plan.Never
 	}
 	return p.plan
@@ -114,10 +114,19 @@ func (p *Pipeline) orderFor(where placement) plan.Order {
 	switch {
 	case where == here: // the origin has put only calls into one frame that need no barrier
 		return plan.SlotOnly
-	case p.isClients(where):
-		return p.Order
+	case p.isClients(where), len(p.Calls) == 0: // with no calls, it has only a client's transactions
+		return p.ClientOrder()
 	}
 	return plan.DataFirst
+}
+
+// ClientOrder returns the order that the client's commands get now. No leader orders writes that wait for only one replica, and an
+// ejected node joins nothing, so these would pay a round trip for each command.
+func (p *Pipeline) ClientOrder() plan.Order {
+	if p.Order == plan.Strict && (!p.Cluster.IsOrdered(0, command.Blind, p.Quorum) || p.Cluster.Ejection() != (outlier.Ejection{})) {
+		return plan.DataFirst
+	}
+	return p.Order
 }
 
 // isRefusal reports whether a call has not run, and its origin may try it again.

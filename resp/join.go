@@ -7,24 +7,39 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/plan"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
-// This file runs a chain as one transaction, as if the client had put MULTI around it. That is only a shortcut: if the
-// transaction is refused, nothing has happened, and the commands run one by one.
-
-const (
-	// maxJoinedBytes bounds the arguments of a chain that is worth a try.
-	maxJoinedBytes = 8 << 20
-	// maxJoinedScripts is for how long further scripts may begin under its locks.
-	maxJoinedScripts = 2 * txn.MergePatience
-)
+// This file runs a part of a chain as one transaction, as if the client had put MULTI around it. That is only a shortcut: if the
+// transaction is refused, nothing has happened, and the commands can still run one by one.
 
 var errNotJoined = errors.New("the commands have to run one by one")
+
+// join is one transaction for some steps.
+type join struct {
+	b     *batch
+	steps []step
+	plan  plan.Plan
+
+	links    []link
+	unlocked *rowkey.SlotSet // the slots of the steps that are no links, and only read
+	reading  panics.Group    // join_reads.go
+
+	publishesEarly bool // join_messages.go
+
+	// Of the last attempt.
+	done     int          // how many steps it has taken, before its budget was spent
+	results  []step       // one for each command of their links
+	reads    map[int]step // the results of other steps, by their index
+	messages messages
+	held     int // bytes of replies that the outbox counts
+}
 
 // link is a step that belongs into the transaction.
 type link struct {
@@ -33,89 +48,97 @@ type link struct {
 	commands []dispatch.Invocation
 }
 
-// join commits steps together, and returns the steps that replace them. Only reads of other slots have yet to run.
-func (b *batch) join(steps []step, p plan.Plan) (_ []step, ok bool) {
-	links, laterReads := chooseLinks(steps, p.Locked)
-	o, ok := b.joinOptions(links, p)
-	if !ok {
-		return nil, false
+// commit runs the transaction. A key that all clients read must not make them take turns. So its slot is locked only if that
+// is needed for the order, and then only if it is free, or if the clients take turns anyway.
+func (j *join) commit() error {
+	p, o := j.plan, txn.Options{Slots: j.plan.Locked}
+	if p.Order == plan.Strict && len(p.OnlyRead) > 0 {
+		all := slices.Concat(p.Locked, p.OnlyRead)
+		slices.Sort(all)
+		if len(p.Locked) > 0 {
+			if err := j.transact(txn.Options{Slots: all, Wait: txn.TryLock, Suspects: p.OnlyRead}); err != txn.ErrContended {
+				return err
+			}
+			if err := j.transact(txn.Options{Slots: p.Locked, Wait: txn.TryLock, OnPrepared: j.readUnlocked}); err != txn.ErrContended {
+				return err
+			}
+		}
+		o.Slots = all
 	}
-	var results []step
-	var err error
-	b.chain.laterReads = laterReads
-	b.runAdmitted(func() {
-		err = b.Pipeline().Transact(b.Context, o, func(t *txn.Txn) (err error) {
-			results, err = b.executeLinks(t, links)
-			return err
-		})
-	})
-	b.Reset()
-	if b.chain.laterReads, b.afterCommit = nil, nil; err != nil {
-		b.Scripts = nil
+	if p.Join == plan.IfUncontended {
+		o.Wait = txn.TryLock
 	}
-	if !txn.MayHaveCommitted(err) {
-		return nil, false
-	}
-	return b.replaceLinks(steps, links, results, err), true
+	return j.transact(o)
 }
 
-// chooseLinks returns the steps that a plan has joined, and the slots of the other steps.
-func chooseLinks(steps []step, locked []uint16) (links []link, others *rowkey.SlotSet) {
-	others = new(rowkey.SlotSet)
+// transact runs the steps on the slots of o as a transaction.
+func (j *join) transact(o txn.Options) (err error) {
+	b := j.b
+	if j.chooseLinks(o.Slots); len(j.links) == 0 {
+		return errNotJoined
+	}
+	j.completeOptions(&o)
+	defer j.reading.Wait() // only after the locks are released, for which a read may be waiting
+	b.chain.unlocked = j.unlocked
+	err = b.Pipeline().Transact(b.Context, o, j.execute)
+	b.Reset()
+	if b.chain.unlocked, b.afterCommit = nil, nil; err != nil {
+		b.Scripts = nil
+	}
+	return err
+}
+
+// chooseLinks divides the steps into those on some sorted slots, and the others.
+func (j *join) chooseLinks(locked []uint16) {
+	j.links, j.unlocked = make([]link, 0, len(j.steps)), new(rowkey.SlotSet)
 	isLocked := func(slot uint16) bool {
 		_, found := slices.BinarySearch(locked, slot)
 		return found
 	}
-	for i := range steps {
-		st := &steps[i]
-		if st.kind != stepHeld && !st.hasCalls() {
+	for i := range j.steps {
+		st := &j.steps[i]
+		if !st.isPending() {
 			continue
 		}
 		commands := st.commands()
-		if slots := slotsOf(commands); st.hasCalls() && !slices.ContainsFunc(slots, isLocked) {
-			for _, slot := range slots {
-				others.Add(slot)
-			}
-			continue
-		}
-		links = append(links, link{i, st.db, commands})
-	}
-	return links, others
-}
-
-// joinOptions returns the options of a chain's transaction. ok is false if that is not worth a try.
-func (b *batch) joinOptions(links []link, p plan.Plan) (o txn.Options, ok bool) {
-	o = txn.Options{Hidden: txn.JoinedPipeline, Slots: p.Locked}
-	if p.Join == plan.IfUncontended {
-		o.Wait = txn.TryLock
-	}
-	bytes := 0
-	for _, l := range links {
-		for _, c := range l.commands {
-			for _, arg := range c.Args {
-				bytes += len(arg)
-			}
-			if !c.Command.IsScript {
+		if st.hasCalls() && !st.row.Writes {
+			if slots := slotsOf(commands); !slices.ContainsFunc(slots, isLocked) {
+				for _, slot := range slots {
+					j.unlocked.Add(slot)
+				}
 				continue
 			}
-			if j, err := b.s.scripts.Prepare(&b.Caller, c.Command, c.Args); err != nil || !b.s.scripts.MayJoin(j.Name()) {
-				return o, false
+		}
+		j.links = append(j.links, link{i, st.db, commands})
+	}
+}
+
+// completeOptions adds what the commands of the links need.
+func (j *join) completeOptions(o *txn.Options) {
+	o.Hidden = txn.JoinedPipeline
+	bytes, mayPublish := 0, false
+	for _, l := range j.links {
+		for _, c := range l.commands {
+			bytes, mayPublish = bytes+sizeOf(c.Args), mayPublish || c.Command.IsScript || c.Command.Start != nil
+			if c.Command.IsScript {
+				o.Merged++
 			}
-			o.Merged++
 		}
 	}
 	if o.Merged > 0 {
-		o.Workspace, o.MergeBytes, o.Fetch = true, bytes, b.keysElsewhere(links)
+		o.Workspace, o.MergeBytes, o.Fetch = true, bytes, j.keysElsewhere()
 	}
-	return o, len(links) > 0 && bytes <= maxJoinedBytes
+	if j.publishesEarly = mayPublish && j.plan.Order == plan.Strict && j.b.mayPostponeStart(); j.publishesEarly {
+		o.OnDecided = j.messages.startOvertaken
+	}
 }
 
-// keysElsewhere returns the keys of links of which this node has no replica.
-func (b *batch) keysElsewhere(links []link) (keys []wire.Key) {
-	for _, l := range links {
+// keysElsewhere returns the keys of the links of which this node has no replica.
+func (j *join) keysElsewhere() (keys []wire.Key) {
+	for _, l := range j.links {
 		for _, c := range l.commands {
 			for at := range c.Command.Keys(c.Args) {
-				if slot := ring.Slot(c.Args[at]); !b.Keys.Cluster.Owns(slot) {
+				if slot := ring.Slot(c.Args[at]); !j.b.Keys.Cluster.Owns(slot) {
 					keys = append(keys, wire.Key{Slot: slot, DB: l.db, Key: c.Args[at]})
 				}
 			}
@@ -124,52 +147,93 @@ func (b *batch) keysElsewhere(links []link) (keys []wire.Key) {
 	return keys
 }
 
-// executeLinks is one attempt of join. It returns a step for each command.
-func (b *batch) executeLinks(t *txn.Txn, links []link) ([]step, error) {
+// execute is one attempt. Scripts show what they cost only as they run, so it may end before the last link.
+func (j *join) execute(t *txn.Txn) error {
+	b := j.b
 	b.Reset()
 	b.afterCommit, b.Scripts = nil, nil
-	x, began := b.newExecution(t, len(links)), time.Now()
-	for _, l := range links {
-		b.useDB(l.db)
-		for _, c := range l.commands {
-			if c.Command.IsScript && time.Since(began) > maxJoinedScripts {
-				return nil, errNotJoined
-			}
-			if err := x.add(c); err != nil {
-				return nil, err
-			}
+	j.done, j.reads, j.messages = len(j.steps), nil, messages{}
+	j.holdReplies(0)
+	if t.IsMerged() { // it has scripts, and the wait for the locks is no part of their time
+		if err := t.LockSlots(); err != nil {
+			return err
 		}
-		if t.IsMerged() {
-			t.Next()
+	}
+	x, began := b.newExecution(t, len(j.links)), time.Now()
+	for _, l := range j.links {
+		if err := j.addLink(x, l); err != nil {
+			return err
+		}
+		if !t.IsMerged() {
+			continue
+		}
+		if t.Next(); j.hasSpentBudget(x, began) || j.mustPublishNow() {
+			j.done = l.at + 1
+			break
 		}
 	}
 	err := x.finish()
-	return x.steps, err
+	j.results = x.steps
+	j.holdReplies(x.replies.count(x.steps))
+	return err
 }
 
-// replaceLinks returns steps with the results of the links in their place. If the commit has an error, all links get that.
-func (b *batch) replaceLinks(steps []step, links []link, results []step, err error) []step {
-	out := make([]step, 0, len(steps)+len(results))
-	for i, st := range steps {
+// addLink plans or runs the commands of a link.
+func (j *join) addLink(x *execution, l link) (err error) {
+	j.b.useDB(l.db)
+	for i := 0; i < len(l.commands) && err == nil; i++ {
+		c := l.commands[i]
+		if c.Command.Start != nil && c.Denied == nil {
+			j.b.steps = append(j.b.steps, j.messages.add(j.b.afterCalls(j.b.newStep(c.Command, c.Args))))
+			continue
+		}
+		if j.messages.noteLaterCommand(); c.Command.IsScript {
+			err = j.runScript(x, c)
+		} else {
+			err = x.add(c)
+		}
+	}
+	return err
+}
+
+// runScript runs a script. A slow one keeps the slots of all other commands locked, so it is not joined for a while.
+func (j *join) runScript(x *execution, c dispatch.Invocation) error {
+	if err := x.runPlanned(x.t.Exec); err != nil {
+		return err
+	}
+	began := time.Now()
+	err := x.add(c)
+	if time.Since(began) > txn.JoinTime {
+		j.b.s.scripts.NoteSlowJoin(&j.b.Caller, c)
+	}
+	if last := len(x.steps) - 1; err == nil && last >= 0 && x.steps[last].kind == stepAfterCalls {
+		x.steps[last] = j.messages.add(x.steps[last])
+	}
+	return err
+}
+
+// outcome returns the steps that the join has taken, with the results of the links in their place. If the commit has an error,
+// the links get that.
+func (j *join) outcome(err error) []step {
+	out, links, results := make([]step, 0, j.done+len(j.results)), j.links, j.results
+	for i, st := range j.steps[:j.done] {
+		if read, ok := j.reads[i]; ok {
+			st = read
+		}
 		if len(links) == 0 || links[0].at != i {
 			out = append(out, st)
 			continue
 		}
 		n := len(links[0].commands)
-		if links = links[1:]; err != nil {
+		if err != nil && (err != route.ErrOneSite || st.row.Writes || len(results) < n) { // no read waits for another site
 			out = append(out, step{row: st.row, args: st.args, db: st.db, err: err})
-			continue
-		}
-		if _, isMulti := st.value.(*multiQueue); isMulti {
-			out = append(out, st.withValue(proto.Encoded(proto.AppendArray(nil, n))))
-		}
-		for _, result := range results[:n] {
-			if result.kind == stepDeferred {
-				result = b.afterCalls(result)
+		} else {
+			if _, isMulti := st.value.(*multiQueue); isMulti {
+				out = append(out, st.withValue(proto.Encoded(proto.AppendArray(nil, n))))
 			}
-			out = append(out, result)
+			out = append(out, results[:n]...)
 		}
-		results = results[n:]
+		links, results = links[1:], results[min(n, len(results)):]
 	}
 	return out
 }

@@ -86,7 +86,7 @@ type Options struct {
 	// fails while the node does not know. nil: there is one.
 	IsStandalone func() (bool, error)
 
-	// PipelineOrder is what a pipeline promises about commands on different slots.
+	// PipelineOrder is what a pipeline promises about commands on different slots. On the cluster view, Strict is DataFirst.
 	PipelineOrder plan.Order
 
 	// OnDisk: an acknowledged write is on the disk of this node. AllOnDisk: it is on the

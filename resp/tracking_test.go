@@ -178,6 +178,8 @@ func (fakeFeed) HasSlot(uint16) bool { return true }
 func (fakeFeed) Subscribe()          {}
 func (fakeFeed) Events() wire.Events { return 0 }
 
+func (fakeFeed) HasSubscribers() bool { return false }
+
 func (f fakeFeed) Report(n *wire.ChangeBatch) <-chan struct{} {
 	for _, node := range f.nodes {
 		node.server.HandleChanges(n)

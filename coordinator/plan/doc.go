@@ -8,7 +8,9 @@
 //     barrier: later commands may pass it, so any number of pairs of HSET and RPUSH take two waves.
 //  3. A read of several slots lies within one wave, and later writes to these slots follow it. So it can be repeated
 //     until it has seen one moment.
-//  4. A transaction is a wave by itself. Scripts that follow each other share theirs.
+//  4. A transaction is a wave by itself. Scripts that follow each other share theirs, and so do messages.
+//  5. Under [Strict], a command follows all earlier ones. Only neighbours share a wave, and only if they are all on one
+//     slot, all reads, or all leaderless (strict.go).
 //
 // Each wave costs a round trip or more. So a long chain of waves is joined into one transaction, as if the client had
 // put MULTI around it (join.go).

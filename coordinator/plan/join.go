@@ -18,8 +18,8 @@ const (
 
 // These are numbers of waves, as measured with 1 to 4 ms between the nodes.
 const (
-	// minWaves take longer than a two-phase commit.
-	minWaves = 5
+	// MinWaves take longer than a two-phase commit.
+	MinWaves = 5
 	// minContended take longer than a two-phase commit for whose locks all nodes contend.
 	minContended = 16
 	// minContendedWithScripts is lower, because each script would contend for locks too.
@@ -27,9 +27,9 @@ const (
 )
 
 func chooseJoin(waves int32, calls []Call, transactions []Transaction) Join {
-	isScript := func(t Transaction) bool { return t.IsScript }
+	isScript := func(t Transaction) bool { return t.Kind == Script }
 	switch {
-	case waves < minWaves, slices.ContainsFunc(calls, func(c Call) bool { return c.Leaderless || c.Failed }):
+	case waves < MinWaves, slices.ContainsFunc(calls, func(c Call) bool { return c.Failed }):
 		return Never
 	case waves >= minContended, waves >= minContendedWithScripts && slices.ContainsFunc(transactions, isScript):
 		return Always
@@ -37,33 +37,37 @@ func chooseJoin(waves int32, calls []Call, transactions []Transaction) Join {
 	return IfUncontended
 }
 
-// lockedSlots returns the slots of a joined pipeline. A read stays out if its slots have no other use, so that a hot key
-// which many pipelines read makes none of them wait.
-func lockedSlots(order Order, calls []Call, transactions []Transaction) (slots []uint16) {
-	var locked rowkey.SlotSet
-	lock := func(slot uint16) {
-		if !locked.Has(slot) {
-			locked.Add(slot)
-			slots = append(slots, slot)
+// divideSlots returns the slots that a joined pipeline has to lock, and those of the reads that have nothing to do with these.
+func divideSlots(calls []Call, transactions []Transaction) (locked, onlyRead []uint16) {
+	var listed rowkey.SlotSet
+	list := func(slots []uint16, slot uint16) []uint16 {
+		if listed.Has(slot) {
+			return slots
 		}
+		listed.Add(slot)
+		return append(slots, slot)
 	}
 	for _, t := range transactions {
 		for _, slot := range t.Slots {
-			lock(slot)
+			locked = list(locked, slot)
 		}
 	}
-	isLocked := func(c Call) bool { return locked.Has(c.Slot) }
-	for before := -1; len(slots) > before; { // a read of several slots may draw in an earlier read
-		before = len(slots)
+	isLocked := func(c Call) bool { return listed.Has(c.Slot) }
+	for before := -1; len(locked) > before; { // a read of several slots may draw in an earlier read
+		before = len(locked)
 		for own := range commands(calls) {
-			if !own[0].Writes && order != Strict && !slices.ContainsFunc(own, isLocked) {
+			if !own[0].Writes && !slices.ContainsFunc(own, isLocked) {
 				continue
 			}
 			for i := range own {
-				lock(own[i].Slot)
+				locked = list(locked, own[i].Slot)
 			}
 		}
 	}
-	slices.Sort(slots)
-	return slots
+	for i := range calls {
+		onlyRead = list(onlyRead, calls[i].Slot)
+	}
+	slices.Sort(locked)
+	slices.Sort(onlyRead)
+	return locked, onlyRead
 }

@@ -13,7 +13,7 @@ type Order uint8
 const (
 	DataFirst Order = iota // rule 2 holds
 	SlotOnly               // nothing
-	Strict                 // each command follows all earlier ones
+	Strict                 // rule 5 holds
 )
 
 // Call is the part of a command that concerns one key.
@@ -30,24 +30,35 @@ type Call struct {
 	Wave int32 // the result
 }
 
-// Transaction is a MULTI, a script, or a write to several slots.
+// Transaction is a MULTI, a script, a write to several slots, or a PUBLISH that has to keep its place.
 type Transaction struct {
-	Before   int // the index of the next call
-	Slots    []uint16
-	IsScript bool
+	Before int // the index of the next call
+	Slots  []uint16
+	Kind   Kind
 
 	Wave int32 // the result
 }
 
+// Kind says what a Transaction is. Neighbours of one kind share a wave, unless they are Alone.
+type Kind uint8
+
+// The values of Kind.
+const (
+	Alone Kind = iota
+	Script
+	Message
+)
+
 // Plan says how a pipeline runs.
 type Plan struct {
+	Order Order
 	Waves int32
-	// HasSnapshots says that some command reads several slots.
+	// HasSnapshots says that some reads of several slots have to be validated.
 	HasSnapshots bool
-	// Join says whether to try one transaction before the waves. It has the commands on the Locked slots, which are sorted,
-	// and all Transactions. The other commands are reads, and follow it.
-	Join   Join
-	Locked []uint16
+	// Join says whether to try one transaction before the waves. It has the commands on the Locked slots, and all Transactions.
+	// The other commands are reads of the slots OnlyRead. Both are sorted.
+	Join             Join
+	Locked, OnlyRead []uint16
 }
 
 // Planner is the memory that planning takes. The zero value is ready for use.
@@ -55,6 +66,7 @@ type Planner struct {
 	order Order
 	waves int32 // so far
 	floor int32 // the first wave that the current command may have
+	run   run   // that ends in the last wave
 	slots slotTable
 
 	writes [command.Signals]frontier
@@ -64,20 +76,20 @@ type Planner struct {
 // Plan fills in the Wave of each call and transaction.
 func (p *Planner) Plan(order Order, calls []Call, transactions []Transaction) Plan {
 	p.reset(order)
-	var plan Plan
+	plan := Plan{Order: order}
 	from := 0
 	for i := range transactions {
 		t := &transactions[i]
 		plan.HasSnapshots = p.placeCommands(calls[from:t.Before]) || plan.HasSnapshots
-		if followsScript := i > 0 && t.Before == from && transactions[i-1].IsScript; !t.IsScript || !followsScript {
+		if followsItsKind := i > 0 && t.Before == from && transactions[i-1].Kind == t.Kind; t.Kind == Alone || !followsItsKind {
 			p.waves++
 		}
-		t.Wave, p.floor, from = p.waves-1, p.waves, t.Before
+		t.Wave, p.floor, p.run, from = p.waves-1, p.waves, run{}, t.Before
 	}
 	plan.HasSnapshots = p.placeCommands(calls[from:]) || plan.HasSnapshots
 	plan.Waves = p.waves
 	if plan.Join = chooseJoin(plan.Waves, calls, transactions); plan.Join != Never {
-		plan.Locked = lockedSlots(order, calls, transactions)
+		plan.Locked, plan.OnlyRead = divideSlots(calls, transactions)
 	}
 	return plan
 }

@@ -34,8 +34,8 @@ func (p *pipeline) slotOf(key []byte) uint16 {
 // add adds a command. Reads are one group, and writes another, as at a slot's leader.
 func (p *pipeline) add(t *testing.T, env *command.Env, text string) {
 	args := bytes.Fields([]byte(text))
-	if name := string(args[0]); name == "script" || name == "transaction" {
-		x, at := Transaction{Before: len(p.calls), IsScript: name == "script"}, len(p.transactions)
+	if name := string(args[0]); name == "script" || name == "transaction" || name == "PUBLISH" {
+		x, at := Transaction{Before: len(p.calls), Kind: map[string]Kind{"script": Script, "PUBLISH": Message}[name]}, len(p.transactions)
 		for _, key := range args[1:] {
 			x.Slots = append(x.Slots, p.slotOf(key))
 		}
@@ -113,7 +113,7 @@ func drawPipeline(t *rapid.T) (calls []Call, transactions []Transaction) {
 	for range rapid.IntRange(0, 100).Draw(t, "commands") {
 		switch kind := rapid.IntRange(0, 9).Draw(t, "kind"); kind {
 		case 0:
-			transactions = append(transactions, Transaction{Before: len(calls), Slots: []uint16{slot.Draw(t, "slot")}, IsScript: rapid.Bool().Draw(t, "script")})
+			transactions = append(transactions, Transaction{Before: len(calls), Slots: []uint16{slot.Draw(t, "slot")}, Kind: Kind(rapid.IntRange(0, 2).Draw(t, "kind"))})
 		case 1, 2, 3:
 			for i := range kind {
 				calls = append(calls, Call{Slot: slot.Draw(t, "slot"), Continues: i > 0, Group: rapid.Int32Range(0, 4).Draw(t, "group")})
@@ -157,7 +157,7 @@ func checkFollows(t *rapid.T, order Order, earlier []Call, c Call) {
 		for _, e := range own {
 			sameSlot := e.Slot == c.Slot
 			announces := order != SlotOnly && c.Signal != command.NoSignal && e.Writes && e.Signal != c.Signal
-			mayShare := sameSlot && e.Group == c.Group && order != Strict && !(c.Writes && readsSeveralSlots(own))
+			mayShare := sameSlot && e.Group == c.Group && !(c.Writes && readsSeveralSlots(own)) || !sameSlot && !c.Writes && !e.Writes
 			if (order == Strict || sameSlot || announces) && (e.Wave > c.Wave || e.Wave == c.Wave && !mayShare) {
 				t.Fatalf("%+v does not follow %+v", c, e)
 			}
@@ -170,11 +170,16 @@ func TestJoinLeavesOnlyUnrelatedReads(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		calls, transactions := drawPipeline(t)
-		locked := lockedSlots(DataFirst, calls, transactions)
+		locked, onlyRead := divideSlots(calls, transactions)
 		isLocked := func(c Call) bool { return slices.Contains(locked, c.Slot) }
 		for own := range commands(calls) {
 			if (own[0].Writes || slices.ContainsFunc(own, isLocked)) && len(slices.DeleteFunc(slices.Clone(own), isLocked)) > 0 {
 				t.Fatalf("%+v is not within %v", own, locked)
+			}
+		}
+		for _, c := range calls {
+			if isLocked(c) == slices.Contains(onlyRead, c.Slot) {
+				t.Fatalf("%+v is not in exactly one of %v and %v", c, locked, onlyRead)
 			}
 		}
 		for _, x := range transactions {

@@ -14,31 +14,36 @@ func (p *Planner) reset(order Order) {
 	for _, kind := range p.kinds {
 		p.writes[kind] = frontier{}
 	}
-	p.order, p.waves, p.floor, p.kinds = order, 0, 0, p.kinds[:0]
+	p.order, p.waves, p.floor, p.run, p.kinds = order, 0, 0, run{}, p.kinds[:0]
 	p.slots.clear()
 }
 
-// placeCommands gives each call the first wave that the rules allow, and reports whether a command reads several slots.
+// placeCommands gives each call the first wave that the rules allow, and reports whether reads of several slots have to be validated.
 func (p *Planner) placeCommands(calls []Call) (hasSnapshots bool) {
 	for own := range commands(calls) {
 		if p.order == Strict && !own[0].Attached {
-			p.floor = p.waves
-		}
-		for i := range own {
-			switch c := &own[i]; {
-			case c.Failed:
-			case c.Attached:
-				c.Wave = p.slots.entry(c.Slot).wave
-			default:
-				c.Wave = p.placeCall(c)
-			}
-		}
-		if readsSeveralSlots(own) {
-			hasSnapshots = true
-			p.gatherRead(own)
+			hasSnapshots = p.placeInOrder(own) || hasSnapshots
+		} else {
+			p.placeCommand(own)
+			hasSnapshots = hasSnapshots || readsSeveralSlots(own)
 		}
 	}
 	return hasSnapshots
+}
+
+func (p *Planner) placeCommand(own []Call) {
+	for i := range own {
+		switch c := &own[i]; {
+		case c.Failed:
+		case c.Attached:
+			c.Wave = p.slots.entry(c.Slot).wave
+		default:
+			c.Wave = p.placeCall(c)
+		}
+	}
+	if readsSeveralSlots(own) {
+		p.gatherRead(own)
+	}
 }
 
 func (p *Planner) placeCall(c *Call) int32 {

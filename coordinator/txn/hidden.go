@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -27,29 +28,74 @@ const (
 	lockedRead
 )
 
+// The budget of a joined pipeline.
 const (
-	// hiddenMemory replaces a higher --request-memory at each node. A transaction holds all its values at once, where a
-	// pipeline streams them.
-	hiddenMemory budget.Limit = 32 << 20
-	// contendedFor is how long a slot counts as contended after a joined pipeline has found it locked.
-	contendedFor = time.Second
+	// JoinTime is for how long it may begin further commands under its locks.
+	JoinTime = 40 * time.Millisecond
+	// JoinBytes bounds its arguments, writes and replies.
+	JoinBytes = 8 << 20
+	// hiddenMemory enforces that in place of a higher --request-memory, where the size of a reply was not foreseen.
+	hiddenMemory budget.Limit = budget.PerCarriedByte * JoinBytes
 )
+
+// contendedFor is how long a slot counts as contended after a joined pipeline has found it locked.
+const contendedFor = time.Second
+
+// ErrContended says that a joined pipeline with TryLock has met another transaction, now or lately.
+var ErrContended = errors.New("other transactions want the slots")
 
 // runJoined runs a JoinedPipeline. With TryLock it does not even try beside recent contention: the pipelines that have given
 // up hold no locks, so it would get them, and stall those.
 func (t *Txn) runJoined(body func(*Txn) error) error {
-	m, slots := t.cluster.Merger(), t.opts.Slots
-	if t.opts.Wait == TryLock && m.contended.isRecent(slots) {
-		return errLocked
+	m, suspects := t.cluster.Merger(), t.opts.Suspects
+	if t.opts.Wait == TryLock && m.contended.isRecent(t.opts.Slots) {
+		return ErrContended
+	}
+	if suspects == nil {
+		suspects = t.opts.Slots
 	}
 	err := t.mergeOrRun(body)
-	if err == errLocked {
-		m.contended.note(slots)
+	if err == errLocked || err == ErrContended {
+		m.contended.note(suspects)
+		return ErrContended
 	}
 	if MayHaveCommitted(err) {
 		m.Counters.JoinedPipelines.Add(1)
 	}
 	return err
+}
+
+// MayJoinFewer reports whether a joined pipeline that has failed with err might succeed with fewer commands.
+func MayJoinFewer(err error) bool {
+	return err == route.ErrBusy || err == ErrTooLarge || err == errHugeReply || budget.IsRefusal(err)
+}
+
+// announceDecision runs Options.OnDecided. What that sends is safe only if readers wait for the prepared keys, so no member may be failing.
+func (t *twoPhase) announceDecision() {
+	isUnwell := func(s route.Status) bool { return !s.Health().IsWell() }
+	if t.opts.OnDecided != nil && !t.m.router.AnyStatus(t.m.router.Ring().Names(), isUnwell) {
+		t.opts.OnDecided()()
+	}
+}
+
+// startAll returns the OnDecided of a merged commit; nil: no member has one. members may change until it is called.
+func startAll(members *[]*member) func() (wait func()) {
+	if !slices.ContainsFunc(*members, func(m *member) bool { return m.t.opts.OnDecided != nil }) {
+		return nil
+	}
+	return func() func() {
+		var waits []func()
+		for _, m := range *members {
+			if m.t.opts.OnDecided != nil {
+				waits = append(waits, m.t.opts.OnDecided())
+			}
+		}
+		return func() {
+			for _, wait := range waits {
+				wait()
+			}
+		}
+	}
 }
 
 // contention has the time of each slot's last conflict, in Unix ms. The times wrap around.

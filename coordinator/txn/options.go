@@ -105,6 +105,14 @@ type Options struct {
 	Busy BusyPolicy
 	// Hidden is set if no client has asked for the transaction (hidden.go).
 	Hidden Hidden
+	// Suspects are the slots that count as contended if a JoinedPipeline finds a lock taken; nil: all.
+	Suspects []uint16
+	// OnPrepared is called when all writes are prepared, with the time that this has taken. Its error aborts the transaction.
+	// It needs TryLock.
+	OnPrepared func(took time.Duration) error
+	// OnDecided starts work that has to come after the commit point, and before any write shows. The commit waits for it.
+	// Beside a failure it is not called.
+	OnDecided func() (wait func())
 	// Held is the memory that the caller takes for the transaction, as package budget counts it.
 	Held int
 

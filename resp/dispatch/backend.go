@@ -90,6 +90,8 @@ type ChangeFeed interface {
 	HasSlot(slot uint16) bool
 	// Events returns the classes of keyspace events that any node has subscribers for.
 	Events() wire.Events
+	// HasSubscribers reports whether the server of some node may want the changes of this one.
+	HasSubscribers() bool
 	// Report sends changes to all servers. The channel is closed when they have got them; nil:
 	// they have.
 	Report(*wire.ChangeBatch) (delivered <-chan struct{})

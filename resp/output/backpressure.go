@@ -1,6 +1,9 @@
 package output
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // Backpressure: how much may wait for clients that do not read. There are two limits: one for
 // each client, as in Redis, and one for all clients together.
@@ -108,6 +111,20 @@ func (o *Outbox) HasRoom() bool {
 	most, free := l.forReplies(), o.opts.Limits().Total-o.opts.Counters.Unread.Load()
 	return o.mu.broken || (most == 0 || o.mu.waiting <= most/2) && int64(o.mu.waiting) <= max(free, minShare/2)
 }
+
+// Room returns how many bytes of replies the client's commands may make before any is sent. Any goroutine may call it.
+func (o *Outbox) Room() int {
+	limits := o.opts.Limits()
+	room := min(limits.Total-o.opts.Counters.Unread.Load(), math.MaxInt32) / 2
+	if most := limits.Normal.forReplies(); most > 0 {
+		room = min(room, int64(most))
+	}
+	return int(max(room, minShare/shareOfFree))
+}
+
+// CountUnsent counts n bytes of replies that are made, and not yet sent, towards the total limit. A negative n undoes that. Any
+// goroutine may call it.
+func (o *Outbox) CountUnsent(n int) { o.opts.Counters.Unread.Add(int64(n)) }
 
 // awaitCapacity waits until more replies to the client's own commands may be queued.
 func (o *Outbox) awaitCapacity() {

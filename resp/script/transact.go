@@ -30,8 +30,23 @@ var errUnfit = errors.New("the script has to run by itself")
 // MayMerge reports whether a script or function may share a transaction with others.
 func (s *Runner) MayMerge(name string) bool { return !s.unmerged.has(name) }
 
-// MayJoin reports whether it may share one with other commands, where it is never shipped.
-func (s *Runner) MayJoin(name string) bool { return s.MayMerge(name) && !s.sendingCalls.has(name) }
+// MayJoin reports whether a command's script may share one with other commands, where it is never shipped.
+func (s *Runner) MayJoin(c *dispatch.Caller, script dispatch.Invocation) bool {
+	j, err := s.Prepare(c, script.Command, script.Args)
+	return err == nil && s.MayMerge(j.name) && !s.sendingCalls.has(j.name) && !s.unjoined.has(j.name)
+}
+
+// NoteSlowJoin records that a command's script has spent the whole time of a join. On a busy machine any script is held up
+// now and then, so only the second time counts.
+func (s *Runner) NoteSlowJoin(c *dispatch.Caller, script dispatch.Invocation) {
+	switch j, err := s.Prepare(c, script.Command, script.Args); {
+	case err != nil:
+	case s.slowOnce.has(j.name):
+		s.unjoined.add(j.name)
+	default:
+		s.slowOnce.add(j.name)
+	}
+}
 
 // Name returns the SHA1 of the job's script, or the name of its function.
 func (j *Job) Name() string { return j.name }

@@ -20,13 +20,13 @@ import (
 // Clients of the plain, replica and cluster ports of healthy nodes see one order (invariant: linearizability).
 func TestLinearizability(t *testing.T) {
 	t.Parallel()
-	checkAllPorts(t, slices.DeleteFunc(linearize.Mixes(), func(m linearize.Mix) bool { return m.Strict }))
+	checkAllPorts(t, linearize.Mixes())
 }
 
-func TestLinearizabilityOfStrictPipelines(t *testing.T) {
+func TestLinearizabilityOfSlotOrder(t *testing.T) {
 	t.Parallel()
-	pipelines := slices.DeleteFunc(linearize.Mixes(), func(m linearize.Mix) bool { return !strings.HasPrefix(m.Name, "pipe-") })
-	checkAllPorts(t, pipelines, "--pipeline-order", "strict")
+	pipelines := slices.DeleteFunc(linearize.Mixes(), func(m linearize.Mix) bool { return m.Strict || !strings.HasPrefix(m.Name, "pipe-") })
+	checkAllPorts(t, pipelines, "--pipeline-order", "slot")
 }
 
 func checkAllPorts(t *testing.T, mixes []linearize.Mix, args ...string) {

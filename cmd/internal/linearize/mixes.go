@@ -22,7 +22,7 @@ type Mix struct {
 	Name string
 	// CrossSlot gives each key a hash tag of its own.
 	CrossSlot bool
-	// Strict marks a mix that needs --pipeline-order strict.
+	// Strict marks a mix that needs the default --pipeline-order.
 	Strict bool
 
 	first, steps, last string // first and last run alone
@@ -114,6 +114,10 @@ var twoKeyMixes = []Mix{
 		steps: "MULTI SET x $v | APPEND y $v | EVAL GETSET y $v | GET x | MULTI SET y $v | GET y | MSET a $v b $v | APPEND x $v, MGET a b, GET x; GET y",
 	},
 	{Name: "pipe-two-keys", Strict: true, first: setBoth, steps: "SET a $v | SET b $v, APPEND x $v | GET y, GET b; GET a, GET b | GET a", last: getBoth},
+	{
+		Name: "pipe-reads", Strict: true, first: setBoth, last: getBoth,
+		steps: "SET x $v, SET a $v; SET b $v, GET x | GET y | GET x, GET x | MGET x y | GET y, SET x $v | GET y | APPEND x $v | GET y | SET x $v",
+	},
 }
 
 // Mixes returns all mixes.

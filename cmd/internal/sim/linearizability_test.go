@@ -44,7 +44,7 @@ func TestLinearizability(t *testing.T) {
 				continue
 			}
 			t.Run(fmt.Sprintf("seed=%d/%s", seed, condition.name), func(t *testing.T) {
-				r := &orderRun{rng: rand.New(rand.NewPCG(seed, 8)), strict: seed%5 == 0, histories: map[string][]*linearize.History{}}
+				r := &orderRun{rng: rand.New(rand.NewPCG(seed, 8)), strict: seed%5 != 0, histories: map[string][]*linearize.History{}}
 				r.skew = []time.Duration{0, 20 * time.Millisecond, 1500 * time.Millisecond}[seed%3]
 				for _, mix := range linearize.Mixes() {
 					if mix.Strict && !r.strict {
@@ -103,8 +103,8 @@ func (r *orderRun) start(t *testing.T, seed uint64) {
 	}
 	o.Configure = func(_ string, cfg *config.Config) {
 		cfg.Partitions = 16 // so that each step of a join or leave meets some race
-		if r.strict {
-			cfg.PipelineOrder = config.OrderStrict
+		if !r.strict {
+			cfg.PipelineOrder = config.OrderSlot
 		}
 	}
 	r.t, r.Cluster, r.jitter = t, NewCluster(o), 20*time.Millisecond

@@ -141,22 +141,24 @@ func TestPipelineEqualsOneByOne(t *testing.T) {
 
 const chain = "SADD queues #;RPUSH mail #"
 
-// A chain that meets a limit as a transaction runs one by one.
+// A chain that is too large for one transaction runs in parts, and each command once.
 func TestJoinedPipelineMeetsNoLimit(t *testing.T) {
 	large := strings.Repeat("v", 1<<20)
 	for name, c := range map[string]struct {
 		configure func(*config.Config)
 		text      string
+		joins     int // at least
 	}{
-		"size of a commit": {func(cfg *config.Config) { cfg.WholeLimit = 1 << 20 }, chain + large[:100<<10]},
-		"large replies":    {nil, chain + ";GET {mail}large"},
+		"size of a commit":   {func(cfg *config.Config) { cfg.WholeLimit = 1 << 20 }, chain + large[:100<<10], 0},
+		"large replies":      {nil, chain + ";GET {mail}large", 0},
+		"replies of scripts": {nil, chain + ";EVAL return(redis.call('GET',KEYS[1])) 1 {mail}large", 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inSite(t, 3, c.configure, func(s *siteRun) {
 				s.want("eu1", "SET {mail}large "+large, "OK")
 				replies, err := pipeline(s.client("eu1"), 16, c.text)
-				if err != nil || slices.ContainsFunc(replies, isError) || s.total("joined_pipelines", "eu1") > 0 {
-					s.t.Errorf("it is joined, or has failed: %.100q, %v", replies, err)
+				if joined := s.total("joined_pipelines", "eu1"); err != nil || slices.ContainsFunc(replies, isError) || joined < c.joins {
+					s.t.Errorf("it has taken %d joins: %.100q, %v", joined, replies, err)
 				}
 				s.want("eu1", "LLEN mail", "(integer) 16")
 			})

@@ -52,8 +52,8 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.Var(addresses{&c.Addr, &c.Also}, "addr", "`HOST:PORT,…` for Redis clients: any command for any key; the other\nnodes are told the first one; off: only --tls-addr")
 	fs.Var(oneOf{&c.AddrMode, []string{config.ModeBoth, config.ModeStandalone}}, "addr-mode",
 		"`both|standalone` whether cluster clients can start at --addr too,\nor it says, as a lone Redis does, that there is no cluster\n(default: the cluster's, which is standalone in a new one)")
-	fs.Var(oneOf{&c.PipelineOrder, []string{config.OrderSlot, config.OrderSlotOnly, config.OrderStrict}}, "pipeline-order",
-		"`slot|slot-only|strict` which pipelined commands wait for earlier\nwrites to other hash slots: with slot, pushes and removals; with\nslot-only, just PUBLISH, scripts and transactions; with strict, all")
+	fs.Var(oneOf{&c.PipelineOrder, []string{config.OrderStrict, config.OrderSlot, config.OrderSlotOnly}}, "pipeline-order",
+		"`strict|slot|slot-only` which pipelined commands follow earlier\nones on other hash slots: with strict, all (cluster ports use slot);\nwith slot, pushes and removals; with slot-only, just PUBLISH,\nscripts and transactions")
 	fs.BoolVar(&c.LeaseReads, "lease-reads", false, "a slot's leader answers its own clients' reads without another\nnode; after a pause that stops its clock, they can be stale")
 	fs.StringVar(&c.ClusterAddr, "cluster-addr", "", "`HOST:PORT` for cluster-aware clients: the node is one member\nof a Redis Cluster (default: --addr's port + 3000)")
 	fs.StringVar(&c.PeerAddr, "peer-addr", "", "`HOST:PORT` for the other nodes (default: --addr's port + 10000)")

@@ -197,7 +197,7 @@ var PipelineOrders = map[string]plan.Order{OrderSlot: plan.DataFirst, OrderSlotO
 func Default() Config {
 	return Config{
 		Addr:           "127.0.0.1:6379",
-		PipelineOrder:  OrderSlot,
+		PipelineOrder:  OrderStrict,
 		ClientCerts:    ClientCerts{AuthClients: "yes", AuthClientsUser: "off"},
 		N:              3,
 		R:              2,

@@ -1,0 +1,185 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// This file tests that a connection's commands take effect in their order (invariant: pipeline order).
+
+// inUnevenSite runs a test on five nodes whose distances from eu1 and eu2 differ, so that requests overtake each other.
+func inUnevenSite(t *testing.T, test func(*siteRun)) {
+	inSite(t, 5, nil, func(s *siteRun) {
+		succeed(s.t, s.AwaitSettled())
+		for i, node := range s.Names() {
+			s.Net.SetDelay("eu1", node, minDelay, time.Duration(1+3*i)*maxDelay)
+			s.Net.SetDelay("eu2", node, minDelay, time.Duration(13-3*i)*maxDelay)
+		}
+		test(s)
+	})
+}
+
+// racer is a client that takes one step after the other. The rounds count from 1.
+type racer struct {
+	node string
+	step func(c *Client, round int)
+}
+
+func (s *siteRun) race(length time.Duration, racers ...racer) {
+	var running sync.WaitGroup
+	end := time.Now().Add(length)
+	for _, r := range racers {
+		running.Go(func() {
+			client := s.newClient(r.node)
+			defer client.Close()
+			for round := 1; time.Now().Before(end) && !s.t.Failed(); round++ {
+				r.step(client, round)
+			}
+		})
+	}
+	running.Wait()
+}
+
+// numbers sends a pipeline, and returns its replies. Those that are no numbers count as 0.
+func (s *siteRun) numbers(client *Client, n int, text string) (all []int) {
+	replies, err := pipeline(client, n, text)
+	if err != nil || slices.ContainsFunc(replies, isError) {
+		s.t.Errorf("%s: %v, %v", text, replies, err)
+	}
+	for _, reply := range replies {
+		number, _ := strconv.Atoi(strings.TrimPrefix(reply, "(integer) "))
+		all = append(all, number)
+	}
+	return all
+}
+
+// A writer raises keys in one order, and readers get them in the other. Few keys take waves and repeated reads, and many
+// take a join and a snapshot.
+func TestFlagFollowsItsData(t *testing.T) {
+	for _, keys := range []int{3, 20} {
+		t.Run(fmt.Sprint(keys, " keys"), func(t *testing.T) {
+			inUnevenSite(t, func(s *siteRun) {
+				var backwards []string
+				for i := range keys {
+					backwards = append(backwards, fmt.Sprint("GET k", keys-1-i))
+				}
+				read := func(c *Client, _ int) {
+					if seen := s.numbers(c, 1, strings.Join(backwards, ";")); !slices.IsSorted(seen) {
+						s.t.Errorf("from the last key to the first, a reader has seen %v", seen)
+					}
+				}
+				write := func(c *Client, round int) { s.numbers(c, keys, fmt.Sprint("SET k# ", round)) }
+				s.race(2*time.Second, racer{"eu3", write}, racer{"eu1", read}, racer{"eu2", read})
+			})
+		})
+	}
+}
+
+// Each of two clients raises its key, and then reads that of the other. They cannot both miss the other's write.
+func TestJoinedReadFollowsTheWrites(t *testing.T) {
+	inUnevenSite(t, func(s *siteRun) {
+		var saw [2][]int // by round
+		client := func(own int) func(*Client, int) {
+			return func(c *Client, round int) {
+				text := fmt.Sprintf("SET k%d %d;GET k%d;SET a%[1]d 1;GET config;SET b%[1]d 1", own, round, 1-own)
+				saw[own] = append(saw[own], s.numbers(c, 1, text)[1])
+			}
+		}
+		s.race(4*time.Second, racer{"eu1", client(0)}, racer{"eu2", client(1)})
+		for i, other := range saw[0] {
+			if other < len(saw[1]) && saw[1][other] <= i {
+				s.t.Fatalf("round %d of one client and round %d of the other have missed each other", i+1, other+1)
+			}
+		}
+	})
+}
+
+// Joined pipelines that all read one key do not take turns.
+func TestSharedReadHoldsUpNoJoin(t *testing.T) {
+	inSite(t, 3, nil, func(s *siteRun) {
+		succeed(s.t, s.AwaitSettled())
+		rounds := func(config string) (n int) {
+			var counts [3]int
+			var racers []racer
+			for i, node := range s.Names() {
+				racers = append(racers, racer{node, func(c *Client, round int) {
+					s.numbers(c, 10, strings.ReplaceAll("SET @# 1;GET "+config, "@", node))
+					counts[i] = round
+				}})
+			}
+			s.race(100*maxDelay, racers...)
+			return slices.Min(counts[:])
+		}
+		if own, shared := rounds("config@"), rounds("config"); 10*shared < 6*own {
+			s.t.Errorf("a client sends %d pipelines beside its own key, and %d beside a shared one", own, shared)
+		}
+	})
+}
+
+// A message follows the writes before it, and precedes whatever has seen a later write. Yet it does not divide the join.
+func TestMessageKeepsItsPlace(t *testing.T) {
+	inUnevenSite(t, func(s *siteRun) {
+		subscriber, rounds := newTracker(s.t, s.Cluster, "eu5"), 0
+		subscriber.do("SUBSCRIBE news")
+		publish := func(c *Client, round int) {
+			s.numbers(c, 6, fmt.Sprintf("SET data# %d;PUBLISH news data#=%[1]d;SET done# %[1]d", round))
+			rounds = round
+		}
+		observe := func(c *Client, _ int) {
+			s.numbers(c, 1, fmt.Sprint("PUBLISH news done5=", s.numbers(c, 1, "GET done5")[0]))
+		}
+		announced := 0
+		receive := func(c *Client, _ int) {
+			time.Sleep(minDelay)
+			for _, message := range subscriber.takeMessages() {
+				key, text, _ := strings.Cut(message, "=")
+				switch round, _ := strconv.Atoi(text); {
+				case key == "done5" && round > announced:
+					s.t.Errorf("a write of round %d has overtaken its message", round)
+				case key == "data5":
+					if announced = round; s.numbers(c, 1, "GET data5")[0] < round {
+						s.t.Errorf("the message of round %d has overtaken its data", round)
+					}
+				}
+			}
+		}
+		s.race(2*time.Second, racer{"eu1", publish}, racer{"eu3", observe}, racer{"eu5", receive})
+		if joined := s.total("joined_pipelines", "eu1"); joined != rounds || announced == 0 {
+			s.t.Errorf("%d pipelines have taken %d joins, and %d were announced", rounds, joined, announced)
+		}
+	})
+}
+
+// A fault makes a long pipeline of plain writes neither slow nor uncertain.
+func TestOrderedWritesBesideAFault(t *testing.T) {
+	for _, c := range []struct {
+		fault, text string
+		isRefused   bool
+		within      time.Duration
+	}{
+		{"crash eu3", "SET k# v", false, time.Second},
+		{"freeze eu3", "SET k# v", false, time.Second},
+		{"cut eu1|eu3", "SET k# v", false, time.Second},
+		{"cut eu1|eu2 eu3", "SET k# v", true, 4 * time.Second},
+		{"cut eu1|eu2 eu3", "DPUT k# v W 1", false, time.Second},
+	} {
+		t.Run(c.fault+", "+c.text, func(t *testing.T) {
+			inSite(t, 3, nil, func(s *siteRun) {
+				succeed(s.t, s.AwaitSettled())
+				s.mustFault(s.t, c.fault)
+				began := time.Now()
+				replies, err := pipeline(s.client("eu1"), 300, c.text)
+				failed := slices.DeleteFunc(replies, func(reply string) bool { return !isError(reply) })
+				if took := time.Since(began); err != nil || (len(failed) > 0) != c.isRefused || took > c.within {
+					s.t.Errorf("after %v, %d have failed: %.300q, %v", took, len(failed), slices.Compact(failed), err)
+				}
+				s.mustFault(s.t, "heal")
+			})
+		})
+	}
+}
