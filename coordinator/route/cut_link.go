@@ -64,7 +64,7 @@ func (p *relayingPeers) Call(to string, class peer.Class, kind uint8, body []byt
 		p.Peers.Call(to, class, kind, body, deadline, done)
 		return
 	}
-	p.rt.callThrough(r.via, to, kind, body, deadline, func(reply peer.Reply) {
+	p.rt.CallThrough(r.via, to, kind, body, deadline, func(reply peer.Reply) {
 		switch peer.CodeOf(reply.Err) { // as if the direct connection had failed
 		case peer.CodeNotRelayed:
 			reply.Err = fmt.Errorf("%w through %s", peer.ErrUnreachable, r.via)

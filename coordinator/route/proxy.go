@@ -75,10 +75,11 @@ func (rt *Router) CallProxied(origin, to string, kind uint8, body []byte, deadli
 		rt.peers.Call(to, peer.Foreground, kind, body, deadline, done)
 		return
 	}
-	rt.callThrough(origin, to, kind, body, deadline, done)
+	rt.CallThrough(origin, to, kind, body, deadline, done)
 }
 
-func (rt *Router) callThrough(proxy, to string, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
+// CallThrough is Peers.Call by way of a proxy.
+func (rt *Router) CallThrough(proxy, to string, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
 	rt.opts.OnRelayed(to, kind, body)
 	request := wire.Proxied{To: to, Kind: kind, Left: MaxTimeLeft, Body: body}
 	if !deadline.IsZero() {

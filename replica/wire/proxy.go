@@ -59,13 +59,13 @@ func DecodeRelayed(body []byte) (r Relayed, ok bool) {
 	return r, !d.Bad && mayRelay(r.Kind)
 }
 
-// mayRelay reports whether the coordinator sends requests of some kind. Their handlers need only the sender's name.
+// mayRelay reports whether requests of some kind go around a cut link. Their handlers need only the sender's name.
 func mayRelay(kind uint8) bool {
 	switch kind {
 	case peer.KindRead, peer.KindScan, peer.KindRows, peer.KindCount, peer.KindApply, peer.KindHint, peer.KindProbe,
 		peer.KindExec, peer.KindChunk, peer.KindDelegate, peer.KindWait, peer.KindWake, peer.KindSnapshot,
 		peer.KindTxn, peer.KindCommitRecord, peer.KindRecordInTerm, peer.KindLeadership, peer.KindReceipt,
-		peer.KindVerify, peer.KindLeaves:
+		peer.KindVerify, peer.KindLeaves, peer.KindOrdered:
 		return true
 	}
 	return false

@@ -1,6 +1,9 @@
 package broadcast
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"time"
+)
 
 // Op says what a message asks for. The values are part of the peer protocol.
 //
@@ -64,7 +67,7 @@ type Peers interface {
 	// InOtherSites returns the names of the members of all other sites.
 	InOtherSites() []string
 	// Send sends a message to a member, which receives the messages of one caller in their order. It
-	// never waits, and keeps nothing of the message.
+	// never waits, and keeps nothing of the message. A publication that cannot be sent now is sent later.
 	Send(member string, message []byte) Answer
 	// Call is like Send, but calls done with the answer however late that is, or with nil if the message
 	// may be lost. done must not block or keep the answer, and may run before Call returns.
@@ -75,7 +78,7 @@ type Peers interface {
 	IsPrompt(member string) bool
 	// MayBeBypassed reports whether the other members may have stopped waiting for this node.
 	MayBeBypassed() bool
-	// Connection identifies the connection to a member; 0: there is none.
+	// Connection identifies the connection to a member, or to its relay; 0: there is none.
 	Connection(member string) int64
 }
 
@@ -84,6 +87,8 @@ type Sender struct {
 	Name string
 	// HasHungUp reports whether the connection of the message has ended.
 	HasHungUp func() bool
+	// Age is for how long the message has waited at the sender.
+	Age time.Duration
 }
 
 // Answer waits a short time for a member's answer, and may be called once. isLate means that there is
@@ -99,6 +104,15 @@ type Responder interface {
 
 // Message encodes a message.
 func Message(op Op, parts ...[]byte) []byte { return AppendParts([]byte{op}, parts...) }
+
+// IsPublication reports whether a message is for subscribers, and so worth sending late.
+func IsPublication(message []byte) bool {
+	if op := message[0]; op != Publish && op != ShardPublish {
+		return op == Missed
+	}
+	channelBytes, w := binary.Uvarint(message[1:])
+	return uint64(len(message)-1-w) > channelBytes // otherwise it only counts
+}
 
 // Receive returns the answer of the first responder that has one. The answer is empty if the message
 // cannot be read, as one from a newer release may not be.

@@ -34,7 +34,7 @@ func (l *link) Send(_ string, message []byte) broadcast.Answer {
 	if l.sent++; !l.refuses {
 		connection := l.connection
 		from := broadcast.Sender{Name: "other", HasHungUp: func() bool { return l.connection != connection }}
-		answer = broadcast.Receive(message, l.to, l.to.MissedFrom("other"), l.to.Advertisements(from))
+		answer = broadcast.Receive(message, l.to.LateFrom(from), l.to, l.to.Advertisements(from))
 	}
 	return func() ([]byte, bool) { return answer, false }
 }

@@ -69,26 +69,41 @@ func (b *backlog) takeMissed(now time.Duration, member string, r *recipient) (me
 	return messages
 }
 
-// MissedFrom returns the responder that delivers publications from a member's backlog.
-func (h *Hub) MissedFrom(member string) broadcast.Responder { return missed{h, member} }
+// LateFrom returns the responder that delivers the publications which have waited at a member. They go only to
+// subscriptions that are older than they are.
+func (h *Hub) LateFrom(from broadcast.Sender) broadcast.Responder { return late{h, from} }
 
-type missed struct {
-	hub    *Hub
-	member string
+type late struct {
+	hub  *Hub
+	from broadcast.Sender
 }
 
-// Respond delivers a publication only to older subscriptions that may have been confirmed before the member
-// knew of them. So among healthy nodes, nobody gets a message that PUBLISH has not counted.
-func (m missed) Respond(op broadcast.Op, parts [][]byte) []byte {
-	if op != broadcast.Missed {
-		return nil
-	}
-	now, bypassed := time.Now(), m.hub.advertiser.lastBypass(m.member)
-	for ; len(parts) >= 4; parts = parts[4:] {
-		published := now.Add(-time.Duration(broadcast.Number(parts[0])))
-		m.hub.publishTo(func(s Subscriber, message *output.Message, f match) bool {
-			return !f.since.After(published) && !f.since.After(bypassed) && f.deliver(s, message)
-		}, kindOf(broadcast.Op(broadcast.Number(parts[1]))), parts[2], parts[3])
+func (l late) Respond(op broadcast.Op, parts [][]byte) []byte {
+	switch {
+	case op == broadcast.Missed:
+		l.deliverMissed(parts)
+	case (op == broadcast.Publish || op == broadcast.ShardPublish) && len(parts) == 2 && l.from.Age > 0:
+		return broadcast.AppendNumber(nil, l.deliver(time.Now().Add(-l.from.Age), op, parts[0], parts[1]))
 	}
 	return nil
+}
+
+// deliverMissed delivers publications from the backlog, only to subscriptions that may have been confirmed before the
+// member knew of them. So among healthy nodes, nobody gets a message that PUBLISH has not counted.
+func (l late) deliverMissed(parts [][]byte) {
+	sent, bypassed := time.Now().Add(-l.from.Age), l.hub.advertiser.lastBypass(l.from.Name)
+	for ; len(parts) >= 4; parts = parts[4:] {
+		latest := sent.Add(-time.Duration(broadcast.Number(parts[0])))
+		if bypassed.Before(latest) {
+			latest = bypassed
+		}
+		l.deliver(latest, broadcast.Op(broadcast.Number(parts[1])), parts[2], parts[3])
+	}
+}
+
+// deliver gives a message to the subscriptions that have begun by some time, and returns how many they are.
+func (l late) deliver(latest time.Time, op broadcast.Op, channel, message []byte) int64 {
+	return l.hub.publishTo(func(s Subscriber, m *output.Message, f match) bool {
+		return !f.since.After(latest) && f.deliver(s, m)
+	}, kindOf(op), channel, message)
 }

@@ -29,6 +29,7 @@ type recipient struct {
 	listing    *listing    // nil: unknown
 	isOutdated func() bool // the connection that brought the listing has ended
 	connection int64       // to the member, when it last caught up
+	lostAt     time.Time   // when it was first seen without one
 	// completeUntil is an uptime of this node before which the member has missed nothing.
 	completeUntil time.Duration
 }
@@ -40,6 +41,9 @@ func (r *recipient) wants(kind output.ChannelKind, channel []byte) bool {
 	return r.listing == nil || r.listing.receivers(kind, channel) > 0
 }
 
+// mayReach reports whether the member is connected, or may soon be again. What it is sent then waits for it.
+func (r *recipient) mayReach() bool { return r.connection != 0 || time.Since(r.lostAt) < backlogTime }
+
 func (d *directory) uptime() time.Duration { return time.Since(d.start) }
 
 // connect returns a member's record. On a new connection, the member first catches up. d.mu is held.
@@ -50,7 +54,9 @@ func (d *directory) connect(member string) *recipient {
 		d.members[member] = r
 	}
 	if connection := d.peers.Connection(member); connection != r.connection {
-		r.connection = connection
+		if r.connection = connection; connection == 0 {
+			r.lostAt = time.Now()
+		}
 		d.catchUp(member, r)
 	}
 	return r
@@ -70,7 +76,7 @@ func (d *directory) route(members []string, kind output.ChannelKind, channel, me
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, member := range members {
-		if r := d.connect(member); r.connection != 0 && r.wants(kind, channel) {
+		if r := d.connect(member); r.mayReach() && r.wants(kind, channel) {
 			to = append(to, member)
 		}
 	}

@@ -8,5 +8,6 @@
 // When it learns of the subscription, it sends from its backlog what it has published meanwhile (invariant:
 // no missed publication). The nodes' clocks need not agree for that.
 //
-// Delivery is at most once. Nothing is stored on disk, and a publisher never waits for a subscriber.
+// Delivery is at most once, also around a cut link (package mesh).
+// Nothing is stored on disk, and a publisher never waits for a subscriber.
 package pubsub

@@ -13,13 +13,13 @@ import (
 // call that times out makes a silent peer suspect before its time.
 const broadcastWait = 100 * time.Millisecond
 
-// Send sends a message of the Redis server to a member, at most once. The result may be called once, and
+// Send sends a message of the Redis server to a member, as an ordered request. The result may be called once, and
 // waits for the reply if the member is prompt. isLate means that there is no reply yet, but that the member is
 // expected to get the message.
-func (m *Mesh) Send(to string, message []byte) (await func() (answer []byte, isLate bool)) {
+func (m *Mesh) Send(to string, d Delivery, message []byte) (await func() (answer []byte, isLate bool)) {
 	sent, came := time.Now(), make(chan []byte, 1)
 	isAwaited := m.IsPrompt(to)
-	m.Peers.Call(to, peer.Foreground, peer.KindBroadcast, message, sent.Add(AskTimeout), func(r peer.Reply) {
+	m.CallInOrder(to, d, peer.KindBroadcast, message, sent.Add(AskTimeout), func(r peer.Reply) {
 		switch {
 		case r.Err == nil:
 			came <- bytes.Clone(r.Body)
@@ -46,12 +46,12 @@ func (m *Mesh) Send(to string, message []byte) (await func() (answer []byte, isL
 
 // Reaches reports whether a member is expected to get what is sent now, if only after a pause.
 func (m *Mesh) Reaches(name string) bool {
-	return m.Peers.Up(name) || m.Peers.MayBePaused(name) || m.Peers.Up(name) // the pause may just have ended
+	return m.HasPath(name) || m.Peers.MayBePaused(name) || m.Peers.Up(name) // the pause may just have ended
 }
 
 // IsPrompt reports whether a member is up and in service.
 func (m *Mesh) IsPrompt(name string) bool {
-	return m.Up(m.View(), name) && m.Outliers.State(name) == outlier.InService
+	return m.UpOrRelayed(m.View(), name) && m.Outliers.State(name) == outlier.InService
 }
 
 // MayBeBypassed reports whether other members may have gone on without this node's answer: it is ejected, or

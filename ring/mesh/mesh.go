@@ -19,8 +19,12 @@ type Mesh struct {
 	Self   string         // this node's name
 	Gossip *gossip.Gossip // set before the node runs
 	Peers  Peers
+	Relays Relays // set before the node runs; nil: there are none
 
 	Outliers outlier.Detector
+
+	queues  sendQueues
+	senders senders
 }
 
 // AskFunc sends a request to one peer and waits for the reply.
@@ -69,15 +73,26 @@ func (m *Mesh) AnyPeerUp() bool {
 // Ask sends a request to several nodes at once, and returns their replies by name. Empty
 // replies, errors and timeouts are left out.
 func (m *Mesh) Ask(ctx context.Context, names []string, kind uint8, question []byte, limit time.Duration) map[string][]byte {
+	return gather(ctx, names, func(name string, done func(peer.Reply)) {
+		m.Peers.Call(name, peer.Foreground, kind, question, time.Now().Add(limit), done)
+	})
+}
+
+// AskInOrder is Ask with ordered requests, which also cross a cut link.
+func (m *Mesh) AskInOrder(ctx context.Context, names []string, kind uint8, question []byte, limit time.Duration) map[string][]byte {
+	return gather(ctx, names, func(name string, done func(peer.Reply)) {
+		m.CallInOrder(name, NowOrNever, kind, question, time.Now().Add(limit), done)
+	})
+}
+
+func gather(ctx context.Context, names []string, call func(name string, done func(peer.Reply))) map[string][]byte {
 	type answer struct {
 		name string
 		body []byte // empty if the call failed
 	}
 	answers := make(chan answer, len(names))
 	for _, name := range names {
-		m.Peers.Call(name, peer.Foreground, kind, question, time.Now().Add(limit), func(r peer.Reply) {
-			answers <- answer{name, bytes.Clone(r.Body)}
-		})
+		call(name, func(r peer.Reply) { answers <- answer{name, bytes.Clone(r.Body)} })
 	}
 	found := map[string][]byte{}
 	for range names {

@@ -12,10 +12,16 @@ import (
 
 // Peers stands for the peer connections, which can be opened only when the node knows its
 // cluster. Until then, every peer is unreachable.
-type Peers struct{ now atomic.Pointer[peer.Peers] }
+type Peers struct {
+	now   atomic.Pointer[peer.Peers]
+	since time.Time // of Set; only for the handlers of requests
+}
 
 // Set installs the connections, once the cluster is known.
-func (l *Peers) Set(p *peer.Peers) { l.now.Store(p) }
+func (l *Peers) Set(p *peer.Peers) {
+	l.since = time.Now()
+	l.now.Store(p)
+}
 
 // Call sends a request to a peer: see [peer.Peers.Call].
 func (l *Peers) Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {

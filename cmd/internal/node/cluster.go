@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/vclock"
@@ -93,14 +94,14 @@ func (c cluster) HasEnded(member string) bool {
 }
 
 func (c cluster) Send(member string, message []byte) broadcast.Answer {
-	return c.n.mesh.Send(member, message)
+	return c.n.mesh.Send(member, mesh.Delivery(broadcast.IsPublication(message)), message)
 }
 
 func (c cluster) Call(member string, message []byte, done func(answer []byte)) {
-	c.n.mesh.Peers.Call(member, peer.Foreground, peer.KindBroadcast, message, time.Time{}, func(r peer.Reply) { done(r.Body) })
+	c.n.mesh.CallInOrder(member, mesh.NowOrNever, peer.KindBroadcast, message, time.Time{}, func(r peer.Reply) { done(r.Body) })
 }
 
-func (c cluster) Connection(member string) int64 { return c.n.mesh.Peers.Connection(member) }
+func (c cluster) Connection(member string) int64 { return c.n.mesh.Connection(member) }
 
 func (c cluster) ScriptStore(k scriptstore.Kind) *scriptstore.Store { return c.n.scripts.Current(k) }
 func (c cluster) StoreScripts(k scriptstore.Kind, items ...scriptstore.Item) error {

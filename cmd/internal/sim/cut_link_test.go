@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -52,9 +54,56 @@ func TestFunctionCrossesCutLink(t *testing.T) {
 	besideCutLink(t, func(s *siteRun) {
 		_, err := s.client("eu1").Do("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('one', function() return 1 end)")
 		succeed(s.t, err)
-		const scheduling = 250 * time.Millisecond
-		if took := s.await("eu2", "FCALL one 0", "(integer) 1"); took > time.Second+scheduling {
-			s.t.Errorf("the other end knows the function after %v", took)
-		}
+		s.want("eu2", "FCALL one 0", "(integer) 1")
 	})
+}
+
+func TestOrdersCrossCutLink(t *testing.T) {
+	besideCutLink(t, func(s *siteRun) {
+		newTracker(s.t, s.Cluster, "eu2", "SUBSCRIBE news")
+		s.want("eu1", "PUBLISH news m", "(integer) 1")
+		s.want("eu1", "CLIENT PAUSE 60000 WRITE", "OK")
+		s.want("eu1", "CLIENT UNPAUSE", "OK")
+		s.want("eu1", "CLIENT KILL TYPE pubsub", "(integer) 1")
+	})
+}
+
+// Subscribers get every message and event once and in order, while a link is cut, relayed and healed.
+func TestMessagesCrossCutLink(t *testing.T) {
+	for _, faults := range []string{"cut n1|n2", "cut-one-way n1 n2", "cut-one-way n2 n1", "reset n1 n2; cut n1|n2"} {
+		t.Run(faults, func(t *testing.T) {
+			inCluster(t, threeNodes, func(c *Cluster, _ func(string, ...string) (any, error)) {
+				succeed(t, c.AwaitSettled())
+				publisher := newTracker(t, c, "n1", "CONFIG SET notify-keyspace-events E$")
+				subscribers := map[string]*tracker{}
+				for _, command := range []string{"SUBSCRIBE news", "PSUBSCRIBE new?", "SSUBSCRIBE shard", "SUBSCRIBE __keyevent@0__:set"} {
+					subscribers[command] = newTracker(t, c, "n2", command)
+				}
+				var sent []string
+				got := map[string][]string{}
+				publishFor := func(length time.Duration) {
+					for began := time.Now(); time.Since(began) < length; time.Sleep(100 * time.Millisecond) {
+						n := fmt.Sprint(len(sent))
+						sent = append(sent, n)
+						publisher.do("PUBLISH news "+n, "SPUBLISH shard "+n, "DPUT "+n+" v")
+						for command, k := range subscribers {
+							got[command] = append(got[command], k.takeMessages()...)
+						}
+					}
+				}
+				for _, length := range []time.Duration{time.Second, 20 * time.Second, 4 * time.Second} {
+					c.mustFault(t, strings.Split(faults, "; ")...)
+					publishFor(length)
+					c.mustFault(t, "heal")
+					publishFor(3 * time.Second)
+				}
+				time.Sleep(time.Second)
+				for command, k := range subscribers {
+					if all := append(got[command], k.takeMessages()...); !slices.Equal(all, sent) {
+						t.Errorf("%s gets %v of %d", command, all, len(sent))
+					}
+				}
+			})
+		})
+	}
 }

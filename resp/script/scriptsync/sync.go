@@ -119,13 +119,13 @@ func (s *Syncer) Publish(k scriptstore.Kind, items ...scriptstore.Item) error {
 	defer cancel()
 	var up []string
 	for _, name := range s.opt.Mesh.Others(v.Ring) {
-		if s.opt.Mesh.Up(v, name) {
+		if s.opt.Mesh.UpOrRelayed(v, name) {
 			up = append(up, name)
 		}
 	}
 	request := scriptstore.AppendItems([]byte{opStore, byte(k)}, items...)
 	s.opt.Mesh.TellOtherSites(peer.KindScriptStore, request)
-	s.opt.Mesh.Ask(ctx, up, peer.KindScriptStore, request, requestTimeout)
+	s.opt.Mesh.AskInOrder(ctx, up, peer.KindScriptStore, request, requestTimeout)
 	return nil
 }
 
