@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"errors"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -168,7 +169,7 @@ func (q *sendQueue) receiveReply(a *attempt, r *request, reply peer.Reply) {
 		for q.first() <= r.seq {
 			q.dropFirst()
 		}
-	case reply.Err == peer.ErrTimeout, code == peer.CodeNoAnswer: // it may still be on its way
+	case errors.Is(reply.Err, peer.ErrTimeout), code == peer.CodeNoAnswer: // it may still be on its way
 	case r.seq >= q.first():
 		a.failed = true
 	}

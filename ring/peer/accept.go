@@ -60,6 +60,10 @@ func (p *Peers) serveInbound(ctx context.Context, raw net.Conn, ticket *preauth.
 	if !ticket.Release() {
 		return // the limiter has closed it
 	}
+	if err == nil && who.probe {
+		echoProbe(ctx, conn)
+		return
+	}
 	if err == nil && who.upgrade {
 		if err = p.acceptUpgrade(conn, who); err == nil {
 			return

@@ -45,6 +45,7 @@ func (p *Peers) dialAll(ctx context.Context, wg *sync.WaitGroup, failed <-chan e
 			for class := range Class(classes) {
 				wg.Go(func() { p.keepConnected(rctx, r, class) })
 			}
+			wg.Go(func() { p.keepProbing(rctx, r) })
 		}
 		select {
 		case <-p.changed:
@@ -74,10 +75,14 @@ func (p *Peers) keepConnected(ctx context.Context, r *remote, class Class) {
 	failLog := dialLog{log: p.opt.Logger.With("peer", r.name, "addr", r.addr), quiet: class != Foreground}
 	for {
 		began := p.now()
-		connected, err := p.connect(ctx, r, class)
+		ended, err := p.connect(ctx, r, class)
 		if ctx.Err() != nil {
 			return
 		}
+		if p.needsProbe(ended, err) {
+			wakeup.Signal(r.probeDue)
+		}
+		connected := ended != nil
 		lane.mu.Lock()
 		lane.mu.dials++
 		lane.mu.lastErr = err
@@ -99,11 +104,11 @@ func (p *Peers) keepConnected(ctx context.Context, r *remote, class Class) {
 }
 
 // connect dials, runs the handshake, and serves the connection until it ends. It returns
-// whether the connection was established, and why it ended.
-func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, error) {
+// the link, or nil if none was established, and why it ended.
+func (p *Peers) connect(ctx context.Context, r *remote, class Class) (*link, error) {
 	d, err := p.opt.dialWithKeys(ctx, p.opt.TLS(), r.addr, hello{class: class, whom: r.name})
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	conn, v := d.conn, d.version
 	l := newLink(conn, d.who, class, &p.opt, p.now)
@@ -111,7 +116,7 @@ func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, erro
 	l.version, l.receive, l.latency = v, l.receiveReply, &r.latency
 	if !p.register(l) {
 		socketOf(conn).Close()
-		return false, errStopped
+		return nil, errStopped
 	}
 	defer p.unregister(l)
 	var helpers sync.WaitGroup
@@ -138,7 +143,7 @@ func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, erro
 	if class == Foreground {
 		p.opt.Logger.Info("connected to another node", "peer", r.name, "addr", r.addr, "version", v, "tls", isTLS(conn))
 	}
-	return true, l.run()
+	return l, l.run()
 }
 
 // pokeDialler ends the backoff of a peer's diallers, because the peer has just connected to

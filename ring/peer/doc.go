@@ -8,7 +8,8 @@
 // writes whatever has gathered (flush.go), and the reader handles every complete frame it has
 // before it reads again. Only on an otherwise idle connection does the sender write its frame
 // itself, without waiting. A failure detector (failure_detector.go) times calls out, and pings
-// peers that fall silent. keepalive.go finds dead connections, and evidence.go serves the health checks.
+// peers that fall silent. keepalive.go finds dead connections, mtu_probe.go a path that drops
+// large packets, and evidence.go serves the health checks.
 //
 // Guarantees: a call's done function runs exactly once; the error tells whether the request
 // certainly had no effect ([NotSent]) or may have had one; delivery is at most once; an error

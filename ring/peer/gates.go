@@ -20,5 +20,6 @@ const (
 	VersionClientOrders    Version = 10 // the broadcasts of CLIENT KILL, PAUSE and UNPAUSE
 	VersionAdmission       Version = 10 // ring.Admitted, the last step of a new site
 	VersionClusterPassword Version = 10 // requirepass in the register of users, and its history
+	VersionMTUProbe        Version = 10 // flagProbe in a hello
 	VersionOrdered         Version = 10 // KindOrdered, also through a relay
 )

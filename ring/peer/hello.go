@@ -17,7 +17,7 @@ import (
 // hello:
 //
 //	0   class    u8
-//	1   flags    u8   1: a secret is set; 2: upgrades a plain connection (upgrade.go)
+//	1   flags    u8   1: a secret is set; 2: upgrades a plain connection (upgrade.go); 4: a probe (mtu_probe.go)
 //	2   cluster  u64
 //	10  actor    u64
 //	18  nonce    32 bytes, the last of which say what it speaks: see version.go
@@ -50,6 +50,7 @@ const (
 
 	flagSecret  = 1
 	flagUpgrade = 2
+	flagProbe   = 4
 
 	tlsHandshake = 22 // the first byte of a TLS connection; its version, 3.x, follows
 )
@@ -62,6 +63,7 @@ type hello struct {
 	class   Class
 	secret  bool
 	upgrade bool
+	probe   bool
 	self    Identity
 	nonce   [nonceLen]byte
 	whom    string
@@ -85,6 +87,9 @@ func (h *hello) encode() []byte {
 	if h.upgrade {
 		flags |= flagUpgrade
 	}
+	if h.probe {
+		flags |= flagProbe
+	}
 	b = append(b, byte(h.class), flags)
 	b = binary.LittleEndian.AppendUint64(b, h.self.Cluster)
 	b = binary.LittleEndian.AppendUint64(b, h.self.Actor)
@@ -97,10 +102,10 @@ func (h *hello) encode() []byte {
 // decodeHello decodes the body of a hello.
 func decodeHello(b []byte) (hello, error) {
 	bad := &HandshakeError{Reason: ErrNotPeer, Detail: "malformed hello"}
-	if len(b) < 50 || b[1]&^(flagSecret|flagUpgrade) != 0 || b[0] >= classes {
+	if len(b) < 50 || b[1]&^(flagSecret|flagUpgrade|flagProbe) != 0 || b[0] >= classes {
 		return hello{}, bad
 	}
-	h := hello{class: Class(b[0]), secret: b[1]&flagSecret != 0, upgrade: b[1]&flagUpgrade != 0}
+	h := hello{class: Class(b[0]), secret: b[1]&flagSecret != 0, upgrade: b[1]&flagUpgrade != 0, probe: b[1]&flagProbe != 0}
 	h.self.Cluster = binary.LittleEndian.Uint64(b[2:])
 	h.self.Actor = binary.LittleEndian.Uint64(b[10:])
 	copy(h.nonce[:], b[18:])

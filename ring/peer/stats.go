@@ -48,6 +48,8 @@ type Stats struct {
 	// Silent: dialled, and the peer neither answers nor refuses. Its process is frozen, its machine
 	// down, or the network cut. A process that has ended is not silent: its port refuses.
 	Silent bool
+	// DropsLargePackets: dialled, and only small packets get to the peer and back.
+	DropsLargePackets bool
 	// AllTimeouts: dialled, and the Timeouts of this connection and all earlier ones.
 	AllTimeouts uint64
 	// EverConnected: dialled, and connected now or before.
@@ -107,6 +109,7 @@ func (p *Peers) Unconnected() (all []Stats) {
 func (p *Peers) describeDialled(r *remote, class Class) Stats {
 	s := Stats{Name: r.name, Addr: r.addr, Class: class, Known: time.Duration(p.now() - r.since)}
 	r.conns[class].describe(&s)
+	s.DropsLargePackets = r.lostProbes.Load() >= minLostProbes
 	if !s.Connected {
 		s.Unconnected = time.Duration(p.now() - max(r.since, r.conns[class].endedAt.Load()))
 	}

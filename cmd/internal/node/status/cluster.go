@@ -38,7 +38,7 @@ func (r *Reporter) Cluster(ctx context.Context, user *acl.User) (any, error) {
 		Backup: backups.Summary(), BackupProblems: backups.Problems(), Sites: r.describeSites(v, everyone),
 		Stalls: stallsOf(everyone), Newcomers: newcomersOf(everyone), BlockedUDP: blockedUDP(everyone), NoPassword: lackingPassword(everyone),
 		Siblings: siblingsOf(everyone, user), Upgrade: upgrade.DescribeProgress(v, r.Mesh.Self), CutLinks: cutLinks(found),
-		MissingSafeguards: missingSafeguards(found, everyone), OldDumps: oldDumps(everyone),
+		MissingSafeguards: missingSafeguards(found, everyone), OldDumps: oldDumps(everyone), BlackHoles: blackHoles(everyone),
 	}
 	if cfg.Placement != ring.PlacementEqual {
 		s.Tokens = cfg.Tokens

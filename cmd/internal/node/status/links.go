@@ -22,12 +22,17 @@ type Links struct {
 	Inbound  []string `json:",omitempty"` // those of Lost that have a steady connection to it
 	Unsteady []string `json:",omitempty"` // its connection to them is too new, or too quiet, for it to be their witness
 
+	DropsLarge []string `json:",omitempty"` // only small packets get to them and back
+
 	Relays map[string]string `json:",omitempty"` // by peer, the member that relays its requests
 }
 
 // linksOf takes the connections in the order of [peer.Peers.Stats].
 func linksOf(connections []peer.Stats) (links Links) {
 	for _, c := range connections {
+		if c.DropsLargePackets && c.Class == peer.Foreground {
+			links.DropsLarge = append(links.DropsLarge, c.Name)
+		}
 		steady := c.For >= settleTime && c.Quiet < settleTime
 		switch {
 		case c.Class != peer.Foreground:
@@ -71,6 +76,19 @@ func cutLinks(found map[string]Record) []report.CutLink {
 	return slices.SortedFunc(maps.Values(cuts), func(a, b report.CutLink) int {
 		return slices.Compare([]string{a.From, a.To}, []string{b.From, b.To})
 	})
+}
+
+// blackHoles returns the links that drop large packets, sorted. The record of one end is enough.
+func blackHoles(everyone map[string]Record) (all []report.BlackHole) {
+	for name, s := range everyone {
+		for _, other := range s.Links.DropsLarge {
+			all = append(all, report.BlackHole{From: min(name, other), To: max(name, other)})
+		}
+	}
+	slices.SortFunc(all, func(a, b report.BlackHole) int {
+		return slices.Compare([]string{a.From, a.To}, []string{b.From, b.To})
+	})
+	return slices.Compact(all)
 }
 
 // relaysBetween returns the members that relay requests between two others. Each end chooses its own.

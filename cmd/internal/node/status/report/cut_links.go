@@ -63,6 +63,28 @@ func (s Status) addCutLinks(out *Findings) {
 	}
 }
 
+// BlackHole is two members between which only small packets pass.
+type BlackHole struct {
+	From string `reply:"from"`
+	To   string `reply:"to"`
+}
+
+// addBlackHoles adds the links that drop large packets, grouped as the cut links are.
+func (s Status) addBlackHoles(out *Findings) {
+	var all []link
+	for _, hole := range s.BlackHoles {
+		all = append(all, newLink(hole.From, hole.To))
+	}
+	const advice = "small packets pass, so these nodes are running, but their connections stall. Check the MTU of the interfaces and tunnels between %s and %s"
+	for _, k := range groupLinks(all) {
+		if len(k.others) == 1 {
+			out.do("the link between %s and %s drops large packets", k.who, k.others[0]).advise(advice, s.peerAddrs(k.who), s.peerAddrs(k.others...))
+		} else {
+			out.do("the links between %s and each of %s drop large packets", k.who, strings.Join(k.others, ", ")).advise(advice, s.peerAddrs(k.who), s.peerAddrs(k.others...))
+		}
+	}
+}
+
 // cutAdvice says what some cut links mean for clients, and where to look.
 func (s Status) cutAdvice(k linkGroup, where string) string {
 	effect, meanwhile := "and others reach them", "stop no node"

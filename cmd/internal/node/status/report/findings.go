@@ -31,6 +31,7 @@ func (s Status) Findings() Findings {
 			out.do("%s has another --cluster-secret than %s, or none", k.who, strings.Join(k.others, ", ")).advise("start it again with theirs")
 		}
 	}
+	s.addBlackHoles(&out) // before the members that seem down because of them
 	down, missed := s.down()
 	s.addAbsent(missed, &out)
 	s.addCutLinks(&out)

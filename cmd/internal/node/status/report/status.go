@@ -41,8 +41,9 @@ type Status struct {
 	// Upgrade says which members of all sites hold an upgrade, and how to finish it. That is no problem, and so no finding.
 	Upgrade string `reply:"upgrade,omitzero"`
 
-	CutLinks []CutLink `reply:"cut-links,omitzero"` // in the own site, sorted
-	Slow     []string  `reply:"slow,omitzero"`      // the members of the own site that lead no slot for being slow
+	CutLinks   []CutLink   `reply:"cut-links,omitzero"`           // in the own site, sorted
+	BlackHoles []BlackHole `reply:"drops-large-packets,omitzero"` // in any site, sorted
+	Slow       []string    `reply:"slow,omitzero"`                // the members of the own site that lead no slot for being slow
 
 	// Untagged describes the keys of each hot script that keeps calling other nodes, in all sites.
 	Untagged []string `reply:"untagged,omitzero"`
