@@ -72,30 +72,44 @@ func TestReadWaitsForRenewalUnderLock(t *testing.T) {
 	})
 }
 
-// A long transaction holds up only the reads of keys that expire during it, and those only briefly, however many they are.
-func TestReadsWaitBrieflyForRenewals(t *testing.T) {
-	ordered(t, func(r *rig, do func(*node, string) string, leader, second, _ *node) {
-		for _, name := range []string{"k", "{k}1", "{k}2"} {
-			do(leader, fmt.Sprint("SET ", name, " v PX ", renewedLife.Milliseconds()))
+// Reads wait for as long as the transaction takes, even if the expiry is older by then than any clock skew.
+func TestReadWaitsForLongRenewal(t *testing.T) {
+	const lateRead = 4500 * time.Millisecond
+	ordered(t, func(r *rig, do func(*node, string) string, leader, second, third *node) {
+		do(leader, fmt.Sprint("SET k v PX ", renewedLife.Milliseconds()))
+		var readers sync.WaitGroup
+		for _, n := range []*node{leader, second, third} {
+			for _, after := range []time.Duration{lateRead - time.Second, lateRead} {
+				readers.Go(func() {
+					time.Sleep(after)
+					if got := do(n, "GET k"); got != "v" {
+						t.Errorf("after %v, GET at %s sees %q", after, n.name, got)
+					}
+				})
+			}
 		}
+		r.script(second, func(call caller) {
+			call("GET k")
+			time.Sleep(lateRead + 200*time.Millisecond)
+			call("PERSIST k")
+		})
+		readers.Wait()
+	})
+}
+
+// A transaction holds up only the reads of keys that expire during it.
+func TestOtherReadsDoNotWaitForRenewals(t *testing.T) {
+	ordered(t, func(r *rig, do func(*node, string) string, leader, second, _ *node) {
 		do(leader, "SET {k}later v EX 100")
 		do(leader, "SET {k}earlier v PX 1")
 		time.Sleep(5 * time.Millisecond)
-		took := func(line string) time.Duration {
-			began := time.Now()
-			do(leader, line)
-			return time.Since(began)
-		}
-		w := r.watcher(second)
-		if err := w.Transact(context.Background(), txn.Options{Slots: []uint16{key("k").Slot}}, func(*txn.Txn) error {
-			w.ask("get", "k")
-			time.Sleep(readsAfter)
-			if others, expired := took("MGET {k}later {k}earlier {k}absent"), took("MGET k {k}1 {k}2"); others > 10*time.Millisecond || expired > 110*time.Millisecond {
-				t.Errorf("a read of expired keys takes %v, and one of others %v", expired, others)
+		r.behindLock("k", func() {
+			for _, n := range []*node{leader, second} {
+				began := time.Now()
+				if do(n, "MGET {k}later {k}earlier {k}absent"); time.Since(began) > 10*time.Millisecond {
+					t.Errorf("the read at %s takes %v", n.name, time.Since(began))
+				}
 			}
-			return nil
-		}); err != nil {
-			t.Error(err)
-		}
+		})
 	})
 }

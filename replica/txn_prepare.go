@@ -98,7 +98,7 @@ func (t *txnGroup) loadKeys(w *work) (bulk bool, err error) {
 		u := &w.update.Ops[w.at(n)]
 		k := t.keys[string(u.row.Row)]
 		if k == nil {
-			k = &txnKey{row: cache.Key{Row: bytes.Clone(u.row.Row), Hash: u.row.Hash}, firstRead: g.r.clock.Now(), now: g.now}
+			k = &txnKey{row: cache.Key{Row: bytes.Clone(u.row.Row), Hash: u.row.Hash}, firstRead: g.r.clock.Now()}
 			t.keys[string(k.row.Row)] = k
 			g.cost.loaded += budget.PerKey + budget.PerCarriedByte*len(k.row.Row)
 		}
@@ -192,11 +192,11 @@ func (g *group) forgetKey(cell []byte) {
 
 // runStep runs the operations of w, whose keys are loaded. After an error the transaction must abort.
 func (t *txnLane) runStep(w *work) error {
-	g := t.group
+	g, clock := t.group, t.group.now
 	for n := range w.ops {
 		u := &w.update.Ops[w.at(n)]
 		k := t.keys[string(u.row.Row)]
-		g.firstRead, g.now = k.firstRead, k.now
+		g.firstRead, g.now = k.firstRead, w.update.Txn.time.of(u.Key.Slot, clock)
 		g.runUpdate(u)
 		g.countResult(u)
 		if err := g.chargeStep(w.update); err != nil {

@@ -27,13 +27,13 @@ var ErrChanged = errors.New("a key has changed since it was read")
 type Workspace struct {
 	Keys   []*WorkKey   // the read set, in the order of first use
 	Events []wire.Event // of the writes, in their order
+	Now    int64        // the Unix ms of the next operations; only the caller advances it
 
 	r        *Replica
 	g        *group
 	byRow    map[string]*WorkKey
 	row      []byte
 	step     []*WorkKey // of the current operations
-	thaws    int        // calls of Thaw
 	written  int        // bytes of all deltas
 	unsorted []wire.Key // the written keys that are not in bySlot yet, which few transactions ask for
 	bySlot   map[uint16][]wire.Key
@@ -54,8 +54,7 @@ type WorkKey struct {
 	seen      bool          // State, digest and rowSet are set
 	groups    uint64        // how many groups its lane had run when they were last compared
 	firstRead hlc.Timestamp
-	now       int64 // its frozen clock, so that it cannot expire between two commands
-	thaws     int   // of the workspace, when now was read
+	now       int64 // Unix ms of its last use
 	deltas    []version.Mergeable
 }
 
@@ -100,6 +99,7 @@ func (r *Replica) NewWorkspace(ctx context.Context) *Workspace {
 		w = &Workspace{r: r, g: r.newPrivateGroup(), byRow: map[string]*WorkKey{}}
 	}
 	w.g.begin()
+	w.Now = w.g.now
 	return w
 }
 
@@ -154,9 +154,6 @@ func (w *Workspace) AddFetched(key wire.Key, m Minter, cell *version.Cell, read 
 	w.g.cost.loaded += heldCost(cell)
 }
 
-// Thaw lets time pass for the keys that were used so far, as it does between two scripts.
-func (w *Workspace) Thaw() { w.thaws++ }
-
 // Run runs operations on keys of one slot, and fills in their outcomes. m mints for those keys that the workspace
 // has not used before. Run fails with [ErrChanged] if this replica has stored a write to one of the others since, or if one has expired.
 func (w *Workspace) Run(m Minter, ops []Update) (err error) {
@@ -164,7 +161,7 @@ func (w *Workspace) Run(m Minter, ops []Update) (err error) {
 	w.step = w.step[:0]
 	for i := range ops {
 		k := w.use(&ops[i].Key, m)
-		if w.expiresInThaw(k) {
+		if w.hasExpiredSinceUse(k) {
 			return ErrChanged
 		}
 		if w.step, ops[i].row = append(w.step, k), k.row; !k.fetched {
@@ -193,7 +190,7 @@ func (w *Workspace) Run(m Minter, ops []Update) (err error) {
 func (w *Workspace) use(key *wire.Key, m Minter) *WorkKey {
 	k := w.find(key)
 	if k == nil {
-		k = &WorkKey{Key: *key, Minter: m, row: w.r.cache.Key(bytes.Clone(w.row)), firstRead: w.r.clock.Now(), now: w.r.now(), thaws: w.thaws}
+		k = &WorkKey{Key: *key, Minter: m, row: w.r.cache.Key(bytes.Clone(w.row)), firstRead: w.r.clock.Now(), now: w.Now}
 		k.Key.Key = bytes.Clone(key.Key)
 		w.byRow[string(k.row.Row)], w.Keys = k, append(w.Keys, k)
 		w.g.cost.loaded += budget.PerKey + budget.PerCarriedByte*len(k.row.Row)
@@ -201,14 +198,11 @@ func (w *Workspace) use(key *wire.Key, m Minter) *WorkKey {
 	return k
 }
 
-// expiresInThaw advances a key's clock after a [Workspace.Thaw], and reports whether the key or a field expires by that.
-func (w *Workspace) expiresInThaw(k *WorkKey) bool {
-	if k.thaws == w.thaws {
-		return false
-	}
+// hasExpiredSinceUse notes another use of a key, and reports whether the key or a field has expired since the last one.
+func (w *Workspace) hasExpiredSinceUse(k *WorkKey) bool {
 	before := k.now
-	k.now, k.thaws = w.r.now(), w.thaws
-	return expiredAt(k.latest, k.now) > expiredAt(k.latest, before)
+	k.now = w.Now
+	return k.now != before && expiredAt(k.latest, k.now) > expiredAt(k.latest, before)
 }
 
 // runStep runs operations while their lane stands still: a head is valid only together with its rows in the store,

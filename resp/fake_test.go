@@ -328,6 +328,8 @@ func (t fakeTwoPhase) Abort() []uint16 {
 func (fakeTwoPhase) Lock(context.Context, []uint16, bool) ([]uint16, error) { return nil, nil }
 
 // MinterOf has all calls run at their leaders: the fake has no replica for a workspace.
+func (fakeTwoPhase) Thaw() {}
+
 func (fakeTwoPhase) MinterOf(context.Context, uint16) (replica.Minter, error) {
 	return replica.Minter{}, nil
 }

@@ -165,6 +165,7 @@ func (j *join) execute(t *txn.Txn) error {
 			return err
 		}
 		if !t.IsMerged() {
+			t.Thaw()
 			continue
 		}
 		if t.Next(); j.hasSpentBudget(x, began) || j.mustPublishNow() {
@@ -178,9 +179,10 @@ func (j *join) execute(t *txn.Txn) error {
 	return err
 }
 
-// addLink plans or runs the commands of a link.
+// addLink plans or runs the commands of a link. It does not leave a part of a MULTI for later, when time has passed.
 func (j *join) addLink(x *execution, l link) (err error) {
 	j.b.useDB(l.db)
+	ran := len(x.steps)
 	for i := 0; i < len(l.commands) && err == nil; i++ {
 		c := l.commands[i]
 		if c.Command.Start != nil && c.Denied == nil {
@@ -192,6 +194,9 @@ func (j *join) addLink(x *execution, l link) (err error) {
 		} else {
 			err = x.add(c)
 		}
+	}
+	if err == nil && len(x.steps) > ran && len(j.b.Keys.Calls) > 0 && len(l.commands) > 1 {
+		return x.runPlanned(x.t.Exec)
 	}
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -66,9 +67,9 @@ func (env *Env) wantedEvents() wire.Events {
 	return env.Events()
 }
 
-// AnnouncesNew reports whether the call is a blind write that publishes "new" unless its key exists.
-func (c *Call) AnnouncesNew() bool {
-	return c.Class == Blind && !c.publishesNothing && c.Env.wantedEvents()&eventNew != 0
+// EventsDependOnKey reports whether the call is a blind write that may publish "new" or "expired", by what it replaces.
+func (c *Call) EventsDependOnKey() bool {
+	return c.Class == Blind && !c.publishesNothing && c.Env.wantedEvents()&(eventNew|EventExpired) != 0
 }
 
 // WantsEvent reports whether the events of the command's own class are enabled.
@@ -92,6 +93,9 @@ func (s *MultiKey) publishEvents(c *Call) {
 		return
 	}
 	to, _ := s.txs[first].access.(eventSink)
+	for i := range s.txs {
+		c.publishExpiry(&s.txs[i], to, s.keys[i])
+	}
 	backwards := c.EventsReversed
 	for n := range s.index {
 		if backwards {
@@ -109,6 +113,22 @@ type eventSink interface {
 	Next() *version.Cell
 	// Emit queues an event, which is published once the change is stored.
 	Emit(wire.Event)
+}
+
+// ExpiredEvent returns the event of a key that has expired at a Unix time in ms.
+func ExpiredEvent(key wire.Key, at int64) wire.Event {
+	return wire.Event{Class: EventExpired, Name: "expired", Key: key, At: at}
+}
+
+// publishExpiry queues in to the event of an expired key that the command has written, after which nobody could notice the
+// expiry. The slot's leader drops the event if it has sent it before (package keyspace), which an older leader would not.
+func (c *Call) publishExpiry(tx *Tx, to eventSink, key wire.Key) {
+	if to == nil || !tx.wrote || tx.err != nil || c.publishesNothing || c.Env.wantedEvents()&EventExpired == 0 {
+		return
+	}
+	if at := tx.cell.KeyEnd(); version.LongAgo < at && at <= tx.Now && c.Env.Upgraded(peer.VersionTxnTime) {
+		to.Emit(ExpiredEvent(key, at))
+	}
 }
 
 // publishEvents queues in to the events for the command's change to its n-th key.

@@ -7,9 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/quorum"
-	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage"
@@ -24,16 +21,13 @@ import (
 // hash's fields is reported by the write that removes them (package activeexpiry).
 //
 // Every owner invalidates caches, because each owner's own clock decides what is read there, and a
-// needless invalidation does no harm. Only the slot leader emits the keyspace event, and only after a
-// quorum read: its own copy may have missed a renewal (invariant: true events).
+// needless invalidation does no harm. expiry_event.go has the keyspace event.
 
 const (
 	// expiryTick is how late an expiry may be noticed.
 	expiryTick = 50 * time.Millisecond
 	// maxExpiryBatch bounds the keys that are reported and read at once, and those whose read is retried.
 	maxExpiryBatch = 1024
-	// confirmPatience is for how long after an expiry a failed quorum read is retried.
-	confirmPatience = 5 * time.Second
 )
 
 // WatchExpiry turns expiry notifications on or off.
@@ -45,8 +39,9 @@ func (sc *Scanner) WatchExpiry(on bool) {
 	}
 }
 
-// NoteExpiry records the expiries of keys that were just stored here.
+// NoteExpiry records the expiries of keys that were just stored here, and removes the "expired" events that are not due.
 func (sc *Scanner) NoteExpiry(n *wire.ChangeBatch) {
+	n.Events = slices.DeleteFunc(n.Events, func(e wire.Event) bool { return e.At != 0 && !sc.claimForWrite(&e) })
 	now := sc.opts.Now().UnixMilli()
 	for i := range n.Changes {
 		sc.expiries.record(&n.Changes[i].Key, n.Changes[i].End, now)
@@ -86,7 +81,7 @@ func (sc *Scanner) Run(ctx context.Context) {
 	defer scans.Wait()
 	ticker := time.NewTicker(expiryTick)
 	defer ticker.Stop()
-	for unconfirmed := []expiry(nil); ctx.Err() == nil; {
+	for postponed := []expiry(nil); ctx.Err() == nil; {
 		now := sc.opts.Now().UnixMilli()
 		expired := sc.expiries.takeExpired(now, maxExpiryBatch)
 		if scan := sc.expiries.beginScan(now); scan != nil {
@@ -94,7 +89,8 @@ func (sc *Scanner) Run(ctx context.Context) {
 		}
 		sc.invalidateExpired(expired)
 		sc.invalidateSucceeded(now)
-		unconfirmed = sc.announceExpired(ctx, append(unconfirmed, expired...))
+		postponed = sc.announceExpired(ctx, append(postponed, expired...))
+		sc.expiries.keepTaken(postponed)
 		if len(expired) < maxExpiryBatch {
 			select {
 			case <-ticker.C:
@@ -125,61 +121,6 @@ func (sc *Scanner) isHandedOff(k wire.Key) bool {
 	}
 	cell, err := sc.replica.GetWithHints(k)
 	return err == nil && cell == nil
-}
-
-// announceExpired emits the keyspace events of those keys that this node leads, and whose expiry a quorum
-// confirms. It returns the keys to try again.
-func (sc *Scanner) announceExpired(ctx context.Context, expired []expiry) (unconfirmed []expiry) {
-	if len(expired) == 0 || sc.opts.Feed.Events()&command.EventExpired == 0 {
-		return nil
-	}
-	expired = slices.DeleteFunc(expired, func(x expiry) bool {
-		node, err := sc.router.Route(x.key().Slot, command.RMW)
-		return err != nil || node != ""
-	})
-	if len(expired) == 0 {
-		return nil
-	}
-	reads := sc.readMajority(ctx, expired)
-	timeIsConfirmed := sc.opts.TimeIsConfirmed == nil || sc.opts.TimeIsConfirmed()
-	now := sc.opts.Now().UnixMilli() // after the confirmation, which may have corrected it
-	var events []wire.Event
-	for i, x := range expired {
-		switch {
-		case x.at > now: // the clock was set back
-		case reads[i].Err != nil || !timeIsConfirmed:
-			if now-x.at < confirmPatience.Milliseconds() && len(unconfirmed) < maxExpiryBatch {
-				unconfirmed = append(unconfirmed, x)
-			}
-		case hasExpiredAt(reads[i].Cell, x.at):
-			events = append(events, wire.Event{Class: command.EventExpired, Name: "expired", Key: reads[i].Key, At: x.at})
-		}
-	}
-	sc.opts.Feed.Report(&wire.ChangeBatch{Events: events})
-	return unconfirmed
-}
-
-// readMajority reads the keys' cells, without their values, from a majority of the owners, or from R if
-// that is more.
-func (sc *Scanner) readMajority(ctx context.Context, expired []expiry) []quorum.Read {
-	width := sc.router.Ring().Lookup(0).Width
-	r := max(sc.router.ReadQuorum(0, width), changefeed.Majority(width))
-	reads := make([]quorum.Read, len(expired))
-	for i, x := range expired {
-		reads[i] = quorum.Read{Key: x.key(), R: r, Projection: version.Projection{Head: true, Bytes: version.NoBytes}}
-	}
-	sc.quorums.Read(ctx, quorum.Request{}, reads)
-	return reads
-}
-
-// hasExpiredAt reports whether a key has ended by its expiry at a Unix time in ms. A delete may have
-// followed just after.
-func hasExpiredAt(c *version.Cell, at int64) bool {
-	if c.IsBlank() {
-		return false
-	}
-	after := c.Context().Past.Latest().Millis() - at
-	return c.KeyEnd() == at || c.End() == 0 && 0 <= after && after < maxExpiryAge.Milliseconds()
 }
 
 // scanExpiries fills the index from the store. It begins with the slots whose keys expire first.

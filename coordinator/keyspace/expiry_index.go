@@ -59,10 +59,13 @@ type expiryState struct {
 	upcoming *btree.BTreeG[expiry]
 	// taken is a queue of the entries that were handed out, and that a repair or the first scan may still
 	// bring again.
-	taken   []expiry
-	bytes   int64
-	horizon expiry // the first entry that was dropped, or never
-	latest  expiry // of those that were handed out
+	taken     []expiry
+	claimed   map[expiry]bool // those of taken whose event was sent
+	forgotten int64           // the latest expiry that has left taken
+	keepFrom  int64           // Unix ms: the entries of taken from then on may still be claimed
+	bytes     int64
+	horizon   expiry // the first entry that was dropped, or never
+	latest    expiry // of those that were handed out
 
 	began, now int64 // Unix ms: when it was enabled, and the time of the last call of takeExpired
 
@@ -92,7 +95,8 @@ func (e *expiryIndex) enable(on bool, now int64) {
 func (e *expiryIndex) restart(now int64) {
 	const degree = 16
 	e.expiryState = expiryState{
-		byName: map[string]int64{}, upcoming: btree.NewG(degree, expiry.isBefore), horizon: never, began: now, now: now,
+		byName: map[string]int64{}, upcoming: btree.NewG(degree, expiry.isBefore), claimed: map[expiry]bool{},
+		horizon: never, began: now, now: now, keepFrom: version.Forever,
 		scan: &expiryScan{from: expiry{at: now}, isFirst: true},
 	}
 }
@@ -182,13 +186,54 @@ func (e *expiryIndex) takeExpired(now int64, most int) (expired []expiry) {
 	return expired
 }
 
+// keepTaken keeps some entries that were handed out claimable, until its next call.
+func (e *expiryIndex) keepTaken(some []expiry) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.keepFrom = version.Forever
+	for _, x := range some {
+		e.keepFrom = min(e.keepFrom, x.at)
+	}
+}
+
+// claim reports whether the event of a key's expiry is still to be sent, and notes that the caller sends it.
+func (e *expiryIndex) claim(k *wire.Key, at int64) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	known, ok := e.lookup(k)
+	x := expiry{at, string(e.name)}
+	switch {
+	case e.byName == nil || e.claimed[x]:
+		return false
+	case ok && known == at:
+		if _, isUpcoming := e.upcoming.Delete(x); isUpcoming {
+			e.taken = append(e.taken, x)
+		}
+	case e.mayLack(x):
+		e.taken, e.bytes = append(e.taken, x), e.bytes+x.size()
+	default:
+		return false
+	}
+	e.claimed[x] = true
+	return true
+}
+
+// mayLack reports whether the index may never have had an expiry. Otherwise it has handed it out and forgotten it, or
+// was turned on later. e.mu is held.
+func (e *expiryIndex) mayLack(x expiry) bool {
+	awaitsScan := !x.isBefore(e.horizon) || e.scan != nil && !x.isBefore(e.scan.from)
+	return x.at >= e.began && (awaitsScan || x.at > e.forgotten)
+}
+
 // forgetTaken drops the entries that nothing can bring again. e.mu is held.
 func (e *expiryIndex) forgetTaken() {
 	if e.scan != nil && e.scan.isFirst {
 		return
 	}
-	for len(e.taken) > 0 && e.taken[0].at < e.now-2*maxExpiryAge.Milliseconds() {
+	for len(e.taken) > 0 && e.taken[0].at < min(e.keepFrom, e.now-2*maxExpiryAge.Milliseconds()) {
 		e.forget(e.taken[0])
+		delete(e.claimed, e.taken[0])
+		e.forgotten = max(e.forgotten, e.taken[0].at)
 		e.taken[0], e.taken = expiry{}, e.taken[1:]
 	}
 }

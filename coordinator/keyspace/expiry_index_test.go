@@ -98,6 +98,37 @@ func TestOldExpiriesAreNotReported(t *testing.T) {
 	}
 }
 
+// An expiry is claimed once, by a write or by the sweep, however late either comes.
+func TestExpiryIsClaimedOnce(t *testing.T) {
+	t.Parallel()
+	const now, at = 1_000_000, 1_000_100
+	e := expiryIndex{limit: defaultExpiryIndexBytes}
+	e.enable(true, now)
+	e.endScan(e.beginScan(now), now)
+	wantClaim := func(name string, at int64, want bool) {
+		t.Helper()
+		if first, second := e.claim(keyNamed(name), at), e.claim(keyNamed(name), at); first != want || second {
+			t.Errorf("%s is claimed: %v, and again: %v", name, first, second)
+		}
+	}
+	e.record(keyNamed("early write"), at, now)
+	e.record(keyNamed("swept"), at, now)
+	e.record(keyNamed("postponed"), at+1, now)
+	wantClaim("early write", at, true)
+	wantClaim("expired within its transaction", at, true)
+	wantClaim("expired before the subscription", now-1, false)
+	taken := e.takeExpired(at+1, maxExpiryBatch)
+	wantClaim("swept", at, true)
+	e.keepTaken(taken[len(taken)-1:])
+	e.takeExpired(at+60_000, maxExpiryBatch)
+	wantClaim("swept", at, false)
+	wantClaim("postponed", at+1, true)
+	e.keepTaken(nil)
+	if e.takeExpired(at+60_000, maxExpiryBatch); e.bytes != 0 || len(e.claimed) > 0 {
+		t.Errorf("%d bytes and %d claims are left", e.bytes, len(e.claimed))
+	}
+}
+
 // Keys are reported while the first scan runs. The scan neither brings them again, nor undoes a renewal.
 func TestExpiriesDoNotWaitForTheFirstScan(t *testing.T) {
 	t.Parallel()

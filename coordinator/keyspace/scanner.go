@@ -3,6 +3,7 @@ package keyspace
 import (
 	"cmp"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/quorum"
@@ -15,6 +16,8 @@ type Options struct {
 	Now    func() time.Time // cluster time, which expiries are compared with; required
 	Feed   quorum.Feed      // is told of keys that expire; required if WatchExpiry is called
 	Logger *slog.Logger     // required
+	// WritingSince is [quorum.Leader.WritingSince]; required if WatchExpiry is called.
+	WritingSince func(slot uint16) int64
 	// TimeIsConfirmed reports whether a majority's clocks have reached Now; nil: they have.
 	TimeIsConfirmed func() bool
 	// ExpiryIndexBytes bounds the index of expiries; 0: defaultExpiryIndexBytes.
@@ -36,6 +39,8 @@ type Scanner struct {
 	// successions has the keys whose newest sibling expires before another one ([version.Cell.Succession]).
 	successions expiryIndex
 	watched     chan struct{} // capacity 1: expiry notifications were turned on
+	// announcing is held from the claim of an expiry until its report, so that the event precedes those of the next write.
+	announcing sync.Mutex
 }
 
 // New returns the Scanner of the node that has the replica r.

@@ -23,6 +23,7 @@
 //	protocol.go   the choice of a protocol
 //	bulkcopy.go   RENAME and COPY of very large collections
 //	onephase.go   one-phase commit: one slot, no lock
+//	time.go       the one time of a transaction
 //	state.go      what an attempt has done so far
 //
 // One attempt at two-phase commit ([TwoPhase]):

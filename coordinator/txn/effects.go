@@ -55,9 +55,8 @@ type share struct {
 
 // Next says that the following calls are those of another transaction, which is merged with those before it.
 func (t *Txn) Next() {
-	if t.share, t.clock = (share{}), (clockReading{}); t.workspace != nil {
-		t.workspace.Thaw()
-	}
+	t.share, t.clock = share{}, clockReading{}
+	t.Thaw()
 }
 
 // noteCalls adds the effects of a run's next calls.

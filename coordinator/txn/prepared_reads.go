@@ -20,7 +20,28 @@ func (p *Participant) IsPrepared(key wire.Key) bool { return p.locks.writerOf(ke
 
 // PreparingSince implements [quorum.Participant].
 func (p *Participant) PreparingSince(slot uint16) int64 {
-	return cmp.Or(p.locks.firstPrepareIn(slot), math.MaxInt64)
+	if l, _ := p.locks.preparingIn(slot); l != nil {
+		return l.firstPrepare.Load()
+	}
+	return math.MaxInt64
+}
+
+// AwaitPreparing implements [quorum.Participant].
+func (p *Participant) AwaitPreparing(slot uint16, before int64) error {
+	for began := time.Now(); time.Since(began) < maxLockWait; {
+		l, refusal := p.locks.preparingIn(slot)
+		if l == nil || l.firstPrepare.Load() >= before {
+			return nil
+		}
+		if refusal != "" && refusal != ErrCopying { // which only has writes wait elsewhere
+			return refusal
+		}
+		select {
+		case <-l.released:
+		case <-time.After(route.PollInterval):
+		}
+	}
+	return route.ErrBusy
 }
 
 // AwaitPrepared implements [quorum.Participant]. A transaction that takes long may still be running, and a read can then

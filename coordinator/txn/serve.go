@@ -99,7 +99,10 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 	if m.Mark > l.lastMark+1 { // a restart has lost a prepare, and a duplicate of the first has locked again
 		return Response{State: locktable.Lost}
 	}
-	l.lastMark = max(l.lastMark, m.Mark)
+	if m.Mark > l.lastMark { // else it is a duplicate
+		l.lastMark = m.Mark
+		l.NoteLocked(m.Slots)
+	}
 	if !p.leadLockedSlots(l, m.Slots) {
 		return Response{State: locktable.Lost}
 	}
@@ -109,6 +112,9 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 	mayMint := m.forWorkspace && l.LockSlots(m.Slots) == nil
 	if len(m.Exec.Commands) > 0 {
 		a = p.prepareCommands(l, node, m)
+	} else if m.forWorkspace { // the script begins now, and its calls may come late or never
+		l.firstPrepare.CompareAndSwap(0, p.replica.Now())
+		l.FreezeTime()
 	}
 	a.term, a.forWorkspace, a.sendsDisk, a.disk = l.Tenure.Term, m.forWorkspace, m.asksDisk, p.reportDisk(l)
 	if mayMint {

@@ -24,8 +24,9 @@ type Txn struct {
 
 // runState is what one run of the body has done so far.
 type runState struct {
-	begun   bool // it has executed calls, and with them the check of the watched keys
-	popped  bool // its replies have a job, so they are delivered even if no second site confirms it
+	begun   bool  // it has executed calls, and with them the check of the watched keys
+	popped  bool  // its replies have a job, so they are delivered even if no second site confirms it
+	now     int64 // see [Txn.Now]; 0: not read yet
 	effects Effects
 	share   share
 	aborted *AbortError // nil: it may still commit
@@ -101,6 +102,7 @@ func (t *Txn) prepareAtLeaders(calls []*command.Call) error {
 	if err := t.twoPhase.Prepare(t.ctx, batch); err != nil {
 		return t.Abort(err)
 	}
+	t.freezeTime()
 	setReplies(calls, batch.Commands)
 	return nil
 }

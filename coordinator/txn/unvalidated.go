@@ -26,6 +26,7 @@ func (t *Txn) LockSlots() error {
 	if err := t.twoPhase.Prepare(t.ctx, &Batch{}); err != nil {
 		return t.Abort(err)
 	}
+	t.freezeTime()
 	return nil
 }
 

@@ -18,6 +18,7 @@ const (
 	VersionSiblings        Version = 10 // version.Kept, DDUMP, and the siblings in a RESTORE and in the steps of a copy
 	VersionMinReplicas     Version = 10 // a node enforces the cluster's min-replicas-to-write
 	VersionClientOrders    Version = 10 // the broadcasts of CLIENT KILL, PAUSE and UNPAUSE
+	VersionTxnTime         Version = 10 // forward.Exec.Thaws, and the "expired" events of a workspace
 	VersionAdmission       Version = 10 // ring.Admitted, the last step of a new site
 	VersionClusterPassword Version = 10 // requirepass in the register of users, and its history
 	VersionMTUProbe        Version = 10 // flagProbe in a hello

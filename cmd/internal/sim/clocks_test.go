@@ -144,6 +144,9 @@ func TestUnconfirmedClockEndsNoKey(t *testing.T) {
 		}
 		s.each("eu2", keys, "SET cached# fresh")
 		s.each("eu2", keys, "INCR unbounded#")
+		s.each("eu2", keys, "EXPIRE unbounded# 0") // that has passed by every clock
+		s.each("eu2", keys, "HSET draft# f v")
+		s.each("eu2", keys, "HEXPIRE draft# 0 FIELDS 1 f")
 		s.each("eu2", keys, "INCR over#") // it has expired by both clocks
 
 		succeed(t, errors.Join(s.Start("eu3"), s.AwaitSettled()))

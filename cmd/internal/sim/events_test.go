@@ -66,6 +66,38 @@ func (r eventsRig) enableEvents(classes string) {
 	}
 }
 
+// A key that is written again announces its expiry first, and once, whether the sweep has noticed it or not.
+func TestRewrittenKeyAnnouncesItsExpiry(t *testing.T) {
+	withEventsRig(t, func(r eventsRig) {
+		r.enableEvents("K$x")
+		listener := r.dial("n2")
+		defer listener.Close()
+		_, err := listener.Do("SUBSCRIBE", "__keyspace@0__:k")
+		succeed(t, err)
+		var want []string
+		for _, node := range threeNodes {
+			for _, write := range []string{"SET k v PX 100", "SET k v PX 100 NX", "MSETEX 2 k v other v PX 100", "EVAL redis.call('psetex','k',100,'v') 1 k"} {
+				for _, after := range []time.Duration{101, 160, 3000} {
+					r.do(node, "%s", write)
+					time.Sleep(after * time.Millisecond)
+					want = append(want, "set", "expired")
+				}
+			}
+		}
+		var got []string
+		for {
+			message, err := redis.Strings(redis.ReceiveWithTimeout(listener.conn, time.Second))
+			if err != nil {
+				break
+			}
+			got = append(got, message[2])
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("the events are %q, want %d times set and expired", got, len(want)/2)
+		}
+	})
+}
+
 // A node that returns announces no expiry for the keys that were renewed or deleted while it was away.
 func TestReturningNodeAnnouncesNoFalseExpiry(t *testing.T) {
 	for _, away := range [][2]string{{"freeze n3", "thaw n3"}, {"cut n3|n1 n2", "heal"}} {
