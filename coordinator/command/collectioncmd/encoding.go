@@ -1,16 +1,14 @@
 package collectioncmd
 
 import (
-	"math"
-
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 const (
-	// maxPacked is the most elements of a compact encoding, whatever the parameters say.
-	maxPacked = math.MaxUint16 - 1
+	// maxPacked is the most elements of a compact encoding, whatever the parameters say. One more fits a uint16.
+	maxPacked = 65534
 	// shortBytes is the longest name or value of an element that [command.Call.AllUpTo] counts once.
 	shortBytes = 64
 )
