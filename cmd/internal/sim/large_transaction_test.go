@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // largeWrite is a transaction that gives many keys a value.
@@ -70,6 +72,7 @@ func (w largeWrite) awaitFirstCopy(c *Client) {
 
 // No reader sees a part of a large transaction, even if its node dies as soon as the first write shows anywhere.
 func TestLargeTransactionIsAtomic(t *testing.T) {
+	testenv.Medium(t)
 	for name, tc := range map[string]struct {
 		write    largeWrite
 		commands func(largeWrite) [][]string
