@@ -14,6 +14,8 @@ type Batcher[K comparable, T any] struct {
 	// MaxWait is the age until which a running batch holds up the next one. With 0, a batch only
 	// yields the processor, so that the callers that are ready to run can join it.
 	MaxWait time.Duration
+	// Linger is for how long a batch still takes requests once its turn has come. The callers of the last batch can then join it.
+	Linger time.Duration
 
 	batches sync.Pool
 
@@ -62,6 +64,7 @@ func (b *Batcher[K, T]) DoOverlapping(key K, work T, size int, do func(all []T, 
 	t := b.newBatch()
 	t.add(work, size)
 	b.awaitTurn(q, t)
+	b.linger(q, t)
 	b.mu.Unlock()
 	defer b.finishBatch(key, t)
 	do(t.work, func() { b.startNext(key, t) })
@@ -129,6 +132,20 @@ func (b *Batcher[K, T]) awaitTurn(q *queue[T], t *batch[T]) {
 	case <-t.turn:
 	default:
 	}
+	if q.open == t {
+		q.open = nil
+	}
+}
+
+// linger opens t for a moment, unless a later batch takes the requests. b.mu is held, except while it waits.
+func (b *Batcher[K, T]) linger(q *queue[T], t *batch[T]) {
+	if b.Linger == 0 || len(q.waiting) > 0 {
+		return
+	}
+	q.open = t
+	b.mu.Unlock()
+	time.Sleep(b.Linger)
+	b.mu.Lock()
 	if q.open == t {
 		q.open = nil
 	}

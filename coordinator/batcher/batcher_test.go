@@ -97,3 +97,25 @@ func TestEveryRequestRunsOnce(t *testing.T) {
 		}
 	}
 }
+
+// Two callers that each come back at once would take turns for ever, and never share a batch.
+func TestLingerGathersReturningCallers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const rounds = 10
+		s, batches := Batcher[int, int]{MaxSize: 4, MaxWait: time.Second, Linger: time.Millisecond}, 0
+		var callers sync.WaitGroup
+		for i := range 2 {
+			callers.Go(func() {
+				for range rounds {
+					time.Sleep(100 * time.Microsecond)
+					s.Do(0, i, 1, func([]int) { batches++; time.Sleep(10 * time.Millisecond) })
+				}
+			})
+			time.Sleep(5 * time.Millisecond)
+		}
+		if callers.Wait(); batches > rounds+1 {
+			t.Errorf("%d rounds have taken %d batches", rounds, batches)
+		}
+	})
+}

@@ -24,6 +24,8 @@ const (
 	minContended = 16
 	// minContendedWithScripts is lower, because each script would contend for locks too.
 	minContendedWithScripts = 8
+	// minContendedBlind is lower, because reads and blind writes meet by chance rather than at a hot key, whose writers would wait.
+	minContendedBlind = 8
 )
 
 func chooseJoin(waves int32, calls []Call, transactions []Transaction) Join {
@@ -32,6 +34,8 @@ func chooseJoin(waves int32, calls []Call, transactions []Transaction) Join {
 	case waves < MinWaves, slices.ContainsFunc(calls, func(c Call) bool { return c.Failed }):
 		return Never
 	case waves >= minContended, waves >= minContendedWithScripts && slices.ContainsFunc(transactions, isScript):
+		return Always
+	case waves >= minContendedBlind && len(transactions) == 0 && !slices.ContainsFunc(calls, func(c Call) bool { return c.Updates }):
 		return Always
 	}
 	return IfUncontended

@@ -20,6 +20,7 @@ const (
 type Call struct {
 	Slot       uint16
 	Writes     bool
+	Updates    bool // it is a write that reads first
 	Signal     command.Signal
 	Continues  bool  // it belongs to the command of the call before it
 	Attached   bool  // it has to share the wave of that call, which is on the same slot

@@ -48,7 +48,7 @@ func (p *pipeline) add(t *testing.T, env *command.Env, text string) {
 	}
 	from := len(p.calls)
 	for _, call := range calls {
-		c := Call{Slot: p.slotOf(call.Key.Key), Signal: call.Signal, Continues: call.Continues, Leaderless: call.Since == spec.Own}
+		c := Call{Slot: p.slotOf(call.Key.Key), Signal: call.Signal, Continues: call.Continues, Leaderless: call.Since == spec.Own, Updates: call.Class == command.RMW}
 		if c.Writes = call.Class != command.Reading; c.Writes {
 			c.Group = 1
 		}

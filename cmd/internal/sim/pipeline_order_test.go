@@ -171,6 +171,10 @@ func TestOrderedWritesBesideAFault(t *testing.T) {
 		t.Run(c.fault+", "+c.text, func(t *testing.T) {
 			inSite(t, 3, nil, func(s *siteRun) {
 				succeed(s.t, s.AwaitSettled())
+				if !c.isRefused { // the fault also meets pipelines that are under way
+					defer s.keepSending("eu1", 16, strings.Replace(c.text, "k#", "other#", 1))()
+					time.Sleep(20 * maxDelay)
+				}
 				s.mustFault(s.t, c.fault)
 				began := time.Now()
 				replies, err := pipeline(s.client("eu1"), 300, c.text)
