@@ -35,6 +35,7 @@ type Probes struct {
 	disabled  bool // no probe replaces a command
 	empty     emptyKeys
 	consumers consumerRuns
+	polls     sharedPolls
 
 	mu      sync.Mutex
 	batches map[int]*probeBatch // by R: the batch that clients may still join

@@ -19,28 +19,20 @@ import (
 // heldAttempt is an attempt that waits for those of earlier clients.
 type heldAttempt struct {
 	place  int
+	why    waitq.Hold
 	called []int         // the places to try if that one turns out to have nothing
-	pause  time.Duration // before it is repeated without a wakeup
+	pause  time.Duration // before a client that is not queued repeats it
 }
 
-// The pauses between the attempts of a client that is held back, and not woken.
-const (
-	minHeldPause = time.Millisecond
-	maxHeldPause = 100 * time.Millisecond
-)
-
 // awaitTurn arranges for the next attempt of a client that is held back. The leader wakes a queued
-// client, whose timer only covers a change of leader. A client that has just arrived backs off
-// instead: in the queue it would hold back the next arrival, and a backlog would never be popped
-// concurrently again.
+// client. A client that has just arrived backs off instead: in the queue it would hold back the
+// next arrival, and a backlog would never be popped concurrently again.
 func (w *Waiter) awaitTurn(called []int) {
-	h := w.held
-	h.called, h.pause = called, min(max(2*h.pause, minHeldPause), maxHeldPause)
-	if w.queued {
-		w.queues.Join(&w.client, []int{h.place}, false)
-		h.pause = maxHeldPause
+	if w.held.called = called; w.queued {
+		w.queues.Hold(&w.client, w.held.place)
+	} else {
+		w.backOff()
 	}
-	w.wakeAfter(h.place, h.pause)
 }
 
 // pop pops from the first key that has an element for the client. It sets w.held if that is not
@@ -51,11 +43,9 @@ func (w *Waiter) pop(ctx context.Context, p *Pipeline, called []int) (reply comm
 		w.turn.Order = waitq.Moving
 	}
 	if h := w.held; h != nil && w.queued { // it is pinned
-		if reply, err = w.popFirst(ctx, p, []int{h.place}); err != nil || w.held != nil || !reply.IsNothing() {
+		reply, err = w.popFirst(ctx, p, []int{h.place})
+		if err != nil || w.held != nil || !reply.IsNothing() || w.wait.Keys() == 1 {
 			return reply, err
-		}
-		if w.timers[h.place].Stop(); w.wait.Keys() == 1 {
-			return reply, nil
 		}
 	}
 	switch {
@@ -137,7 +127,7 @@ func (w *Waiter) popFirst(ctx context.Context, p *Pipeline, keys []int) (reply c
 		}
 		if reply.Held() != waitq.NotHeld {
 			w.held = cmp.Or(before, new(heldAttempt))
-			w.held.place = i
+			w.held.place, w.held.why = i, reply.Held()
 		}
 		if err != nil || !reply.IsNothing() {
 			break

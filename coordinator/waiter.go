@@ -19,6 +19,9 @@ type WaitQueues interface {
 	// Join queues a client at some of its places, or keeps it queued after a wakeup that has
 	// found nothing. An idle client's update may wait a moment for others, to share a message.
 	Join(c *waitq.Client, places []int, idle bool)
+	// Hold keeps a client queued at a place where it was held back. It is woken when it is its turn, or
+	// when the key has nothing left.
+	Hold(c *waitq.Client, place int)
 	// Leave removes a client from all queues. It may still be woken for a moment. The channel
 	// is closed once no element is reserved for the client any more.
 	Leave(c *waitq.Client, idle bool) (told <-chan struct{})
@@ -43,6 +46,7 @@ type Waiter struct {
 	served bool // it has popped an element
 
 	held   *heldAttempt        // nil: its last attempt was not held back
+	poll   *sharedPoll         // which it makes for other clients too; nil: none
 	behind []int               // the places to try before it times out: it has not seen them all empty
 	timers map[int]*time.Timer // by place: see wakeAfter
 
@@ -91,7 +95,7 @@ func (w *Waiter) Leave(ctx context.Context) {
 	for _, t := range w.timers {
 		t.Stop()
 	}
-	if !w.queued {
+	if w.endPoll(); !w.queued {
 		return
 	}
 	told := w.queues.Leave(&w.client, w.Idle)
@@ -154,6 +158,7 @@ func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok 
 			w.awaitTurn(called)
 			return reply, false, nil
 		}
+		w.endPoll()
 	}
 	if err == nil && reply.IsNothing() && w.wait.Claims() {
 		w.scheduleClaims(ctx, p, called)

@@ -36,6 +36,10 @@ func (l *fakeWaitQueues) Join(c *waitq.Client, places []int, _ bool) {
 	})
 }
 
+func (l *fakeWaitQueues) Hold(c *waitq.Client, place int) {
+	l.do(func() { l.clientSide.Hold(c, place) })
+}
+
 func (l *fakeWaitQueues) Probes() *coordinator.Probes { return &l.probes }
 
 // leaveDelay is how long the leader side does not know that a client has left.

@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
@@ -116,6 +117,11 @@ func (w *Queues) Join(client *waitq.Client, places []int, idle bool) {
 			w.clients.Join(client, i)
 		}
 	})
+}
+
+// Hold keeps a client queued at a place where it was held back, until its turn ([waitq.ClientSide.Hold]).
+func (w *Queues) Hold(client *waitq.Client, place int) {
+	w.enqueue(func() { w.clients.Hold(client, place) })
 }
 
 // Leave removes a client from all queues. The channel is closed once the leaders reserve no
@@ -228,10 +234,22 @@ func (w *Queues) onTick() {
 		w.checkKeys(keys)
 	}
 	if w.ticks++; w.ticks%ticksPerHeartbeat == 0 {
-		w.sendUpdates(w.clients.TakeUpdates(true))
+		w.sendHeartbeats()
 	}
 	if w.ticks%(ticksPerHeartbeat*heartbeatsPerExpiry) == 0 {
 		w.checkKeys(w.leader.ForgetSilentNodes())
+	}
+}
+
+// sendHeartbeats tells the leaders that this node's clients still wait. A leader of the previous release does not
+// learn from an update that a client is held back, so such clients poll it.
+func (w *Queues) sendHeartbeats() {
+	updates := w.clients.TakeUpdates(true)
+	w.sendUpdates(updates)
+	for _, u := range updates {
+		if u.To != w.router.Self() && w.peers.Up(u.To) && !w.peers.Speaks(u.To, peer.VersionHeldClients) {
+			w.clients.WakeHeldAt(u.To)
+		}
 	}
 }
 

@@ -22,6 +22,7 @@ type Place struct {
 	Key Key
 	Want
 	Seen   Fingerprint // as in a [Change]
+	held   bool        // likewise
 	leader string
 }
 
@@ -58,6 +59,18 @@ func (d *ClientSide) Waiting() int { return len(d.clients) }
 // Join queues a client at its i-th place, or keeps it queued after a wakeup that has found
 // nothing.
 func (d *ClientSide) Join(c *Client, i int) {
+	c.Places[i].held = false
+	d.register(c, i)
+}
+
+// Hold is Join after an attempt that was held back. Whichever node leads the slot then wakes the client
+// when it is its turn, or when the key has nothing left.
+func (d *ClientSide) Hold(c *Client, i int) {
+	c.Places[i].held = true
+	d.register(c, i)
+}
+
+func (d *ClientSide) register(c *Client, i int) {
 	if d.clients == nil {
 		d.clients, d.sessions = map[Ticket]*Client{}, map[string]*leaderSession{}
 	}
@@ -99,7 +112,7 @@ func (k *leaderSession) addChange(c *Client, p *Place, left bool) {
 		if k.changes == nil {
 			k.changes = make([]Change, 0, k.sent)
 		}
-		k.changes = append(k.changes, Change{Key: p.Key, Ticket: c.Ticket, Want: p.Want, Left: left, Seen: p.Seen})
+		k.changes = append(k.changes, Change{Key: p.Key, Ticket: c.Ticket, Want: p.Want, Left: left, Held: p.held, Seen: p.Seen})
 	}
 }
 
@@ -149,6 +162,17 @@ func (d *ClientSide) WakeClient(wakeup Wakeup) {
 	}
 }
 
+// WakeHeldAt wakes the clients that are held back at a leader.
+func (d *ClientSide) WakeHeldAt(leader string) {
+	for _, c := range d.clients {
+		for i := range c.Places {
+			if p := &c.Places[i]; p.held && p.leader == leader {
+				c.Wake(i)
+			}
+		}
+	}
+}
+
 // SessionLost records that a leader has not known a session, or has not answered one of its
 // messages.
 func (d *ClientSide) SessionLost(leader string, session uint64) {
@@ -178,7 +202,7 @@ func (d *ClientSide) placesAt(leader string) (changes []Change) {
 	for _, c := range d.clients {
 		for i := range c.Places {
 			if p := &c.Places[i]; p.leader == leader {
-				changes = append(changes, Change{Key: p.Key, Ticket: c.Ticket, Want: p.Want, Seen: p.Seen})
+				changes = append(changes, Change{Key: p.Key, Ticket: c.Ticket, Want: p.Want, Held: p.held, Seen: p.Seen})
 			}
 		}
 	}

@@ -82,14 +82,14 @@ func (l *LeaderSide) applyChange(g *clientNode, c *Change) (toCheck bool) {
 	case !found && c.Left:
 		return false
 	case !found:
-		q.waiting = slices.Insert(q.waiting, at, waiter{Ticket: c.Ticket, Want: c.Want, from: g, seen: c.Seen})
+		q.waiting = slices.Insert(q.waiting, at, waiter{Ticket: c.Ticket, Want: c.Want, from: g, seen: c.Seen, held: c.Held})
 		return !q.idle(&q.waiting[at])
 	}
 	w := &q.waiting[at]
 	wasIdle := q.idle(w)
 	q.clearWoken(w)
 	if !c.Left { // the client has found nothing, but another one may find something
-		w.served = false
+		w.served, w.held = false, w.held || c.Held
 		return true
 	}
 	q.changes++ // the elements reserved for the client are free

@@ -47,6 +47,8 @@ type Change struct {
 	Ticket
 	Want
 	Left bool // the client no longer waits
+	// Held says that the client's last attempt was held back, perhaps at a leader that did not know it.
+	Held bool
 	// Seen is a state in which a stream had nothing for the client, and so needs no wakeup; 0:
 	// none is known.
 	Seen Fingerprint
@@ -69,6 +71,7 @@ const (
 	flagLeft = 1 << iota
 	flagLast
 	flagSeen
+	flagHeld // the previous release ignores it
 
 	minPlace    = 20 // bytes
 	minChange   = minPlace + 4
@@ -99,6 +102,9 @@ func (m *Message) Append(dst []byte) []byte {
 		}
 		if c.Seen != 0 {
 			flags |= flagSeen
+		}
+		if c.Held {
+			flags |= flagHeld
 		}
 		dst = append(dst, flags, byte(c.Kind))
 		dst = binary.AppendUvarint(dst, uint64(c.Most))
@@ -134,7 +140,8 @@ func DecodeMessage(b []byte) (m Message, err error) {
 	for i := range m.Changes {
 		c := &m.Changes[i]
 		flags := r.Byte()
-		c.Left, c.Last, c.Kind = flags&flagLeft != 0, flags&flagLast != 0, version.Kind(r.Byte())
+		c.Left, c.Last, c.Held = flags&flagLeft != 0, flags&flagLast != 0, flags&flagHeld != 0
+		c.Kind = version.Kind(r.Byte())
 		most, group := r.Uint(), r.Uint()
 		r.Check(most <= MaxMost && group <= math.MaxUint32)
 		c.Most, c.Group = uint32(most), uint32(group)

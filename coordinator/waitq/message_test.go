@@ -27,7 +27,8 @@ func TestWire(t *testing.T) {
 		calls := []Wakeup{}
 		for range rapid.IntRange(0, 3).Draw(t, "changes") {
 			m.Changes = append(m.Changes, Change{
-				Key: drawKey(t), Ticket: drawTicket(t), Left: rapid.Bool().Draw(t, "left"), Seen: Fingerprint(rapid.Uint64().Draw(t, "seen")),
+				Key: drawKey(t), Ticket: drawTicket(t), Left: rapid.Bool().Draw(t, "left"), Held: rapid.Bool().Draw(t, "held"),
+				Seen: Fingerprint(rapid.Uint64().Draw(t, "seen")),
 				Want: Want{version.Kind(rapid.Byte().Draw(t, "kind")), rapid.Bool().Draw(t, "last"), rapid.Uint32Range(0, MaxMost).Draw(t, "most"), rapid.Uint32().Draw(t, "group")},
 			})
 			calls = append(calls, Wakeup{Ticket: drawTicket(t), Key: drawKey(t)})

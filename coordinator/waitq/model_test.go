@@ -238,7 +238,7 @@ func (m *model) try(c *modelClient) {
 		case s.Held == HeldIfLeft && !c.queued && i == len(c.Places)-1:
 		case s.Held != NotHeld:
 			if c.held, c.called = i+1, called; c.queued {
-				c.at.clientSide.Join(&c.Client, i)
+				c.at.clientSide.Hold(&c.Client, i)
 			}
 			return
 		}
@@ -249,7 +249,7 @@ func (m *model) try(c *modelClient) {
 	c.queued = true
 }
 
-// fireTimers wakes the clients that are held back: all, or only those that no leader knows.
+// fireTimers wakes the clients that are held back: those that no leader knows, or all, as beside the previous release.
 func (m *model) fireTimers(all bool) {
 	for _, c := range m.clients {
 		if c.held > 0 && (all || !c.queued) {
@@ -361,7 +361,7 @@ func TestNobodyWaitsForWhatIsThere(t *testing.T) {
 			m.settle()
 		}
 		for range m.clients {
-			m.fireTimers(true)
+			m.fireTimers(false)
 			m.settle()
 		}
 		for _, c := range m.clients {

@@ -16,6 +16,7 @@ const (
 // What version 10 introduced.
 const (
 	VersionSiblings        Version = 10 // version.Kept, DDUMP, and the siblings in a RESTORE and in the steps of a copy
+	VersionHeldClients     Version = 10 // a leader reads in a KindWait request that a blocked client is held back
 	VersionMinReplicas     Version = 10 // a node enforces the cluster's min-replicas-to-write
 	VersionClientOrders    Version = 10 // the broadcasts of CLIENT KILL, PAUSE and UNPAUSE
 	VersionTxnTime         Version = 10 // forward.Exec.Thaws, and the "expired" events of a workspace
