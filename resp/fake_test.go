@@ -274,6 +274,8 @@ func (n *fakeNode) ReachesOtherSite() bool { return false }
 
 func (n *fakeNode) MayHaveFullDisk() bool { return false }
 
+func (n *fakeNode) CheckQuorum(int) error { return nil }
+
 // Merger returns one that merges nothing, as fakeTwoPhase takes no locks.
 func (n *fakeNode) Merger() *txn.Merger { return txn.NewMerger() }
 

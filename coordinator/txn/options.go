@@ -62,6 +62,8 @@ type Cluster interface {
 	Ejection() outlier.Ejection
 	// MayHaveFullDisk reports whether some node, this one included, is known to have trouble storing.
 	MayHaveFullDisk() bool
+	// CheckQuorum fails if this node reaches fewer members than a commit at w needs.
+	CheckQuorum(w int) error
 	// Begin begins a two-phase commit.
 	Begin(o Options, earlier *Refusals) TwoPhase
 	// Merger returns the node's Merger.

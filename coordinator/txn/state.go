@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
@@ -19,6 +20,8 @@ type Txn struct {
 	refusals Refusals
 	failures failures
 	wanted   []uint16 // the slots that the Merger counts for it; nil: it has not tried to merge
+	// outageBegan is when an attempt has first failed without a quorum; zero: none has.
+	outageBegan time.Time
 	runState
 }
 

@@ -110,10 +110,7 @@ func (s *siteRun) runHotClients(clients int, pipelines []string, again func() bo
 	for n := range clients {
 		turn := n / len(nodes)
 		fill := strings.NewReplacer("@", fmt.Sprint(n), "#", fmt.Sprint(n%hotAccounts), "%", fmt.Sprint((n+1+turn%(hotAccounts-1))%hotAccounts))
-		var commands [][]string
-		for command := range strings.FieldsFuncSeq(fill.Replace(pipelines[turn%len(pipelines)]), func(r rune) bool { return r == ';' }) {
-			commands = append(commands, strings.Fields(command))
-		}
+		commands := splitPipeline(fill.Replace(pipelines[turn%len(pipelines)]))
 		all.Go(func() {
 			client := s.newClient(nodes[n%len(nodes)])
 			defer client.Close()
