@@ -32,7 +32,7 @@ const pauseLease = route.DefaultTimeout / 2
 // takeSnapshot has a node take a snapshot, which must succeed.
 func (r *rig) takeSnapshot(organiser string) *snapshot.Snapshot {
 	r.t.Helper()
-	s, err := r.nodes[organiser].Snapshots.Take(context.Background())
+	s, err := r.nodes[organiser].Snapshots.Take(context.Background(), func() {})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -228,7 +228,7 @@ func TestSnapshotNeedsSimultaneousPauses(t *testing.T) {
 			return fate{}
 		})
 		began := time.Now()
-		_, err := r.nodes["n1"].Snapshots.Take(context.Background())
+		_, err := r.nodes["n1"].Snapshots.Take(context.Background(), func() {})
 		if err == nil || !strings.Contains(err.Error(), "pause ended before all members had paused") {
 			t.Errorf("with a member that pauses after the others' leases: %v", err)
 		}
@@ -248,7 +248,7 @@ func TestSnapshotWaitsForBusyMember(t *testing.T) {
 		}
 		failed := make(chan error)
 		go func() {
-			_, err := r.nodes["n3"].Snapshots.Take(context.Background())
+			_, err := r.nodes["n3"].Snapshots.Take(context.Background(), func() {})
 			failed <- err
 		}()
 		for range 100 {
@@ -292,7 +292,7 @@ func TestConcurrentSnapshots(t *testing.T) {
 		if organisers.Wait(); time.Since(began) > 100*time.Millisecond {
 			t.Errorf("the organisers took %v", time.Since(began))
 		}
-		if _, err := r.nodes["n2"].Snapshots.Take(context.Background()); !errors.Is(err, snapshot.ErrTooMany) {
+		if _, err := r.nodes["n2"].Snapshots.Take(context.Background(), func() {}); !errors.Is(err, snapshot.ErrTooMany) {
 			t.Errorf("beyond the limit: %v", err)
 		}
 		taken[0].Release()
@@ -383,7 +383,7 @@ func TestSnapshotWithoutMembers(t *testing.T) {
 				for _, name := range c.down {
 					r.setDown(name, true)
 				}
-				s, err := r.nodes["n3"].Snapshots.Take(context.Background())
+				s, err := r.nodes["n3"].Snapshots.Take(context.Background(), func() {})
 				if short, ok := errors.AsType[*snapshot.NoQuorumError](err); ok && c.failure != "" {
 					r.checkShortage(short, c.failure)
 				} else if err != nil || c.failure != "" {

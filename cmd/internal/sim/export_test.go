@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -10,6 +11,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -393,5 +396,43 @@ func TestReadersThatStallAreCutOff(t *testing.T) {
 		const transferStallTimeout = 5 * time.Minute // of package output
 		time.Sleep(transferStallTimeout + 30*time.Second)
 		r.fetchFile(func() {})
+	})
+}
+
+// A client loads version after version of a library, and notes each in a key. No backup has a library from after its moment.
+func TestExportHasTheFunctionsOfItsMoment(t *testing.T) {
+	inSite(t, 3, nil, func(s *siteRun) {
+		s.slowAll(hotSync, time.Millisecond)
+		s.mustFault(s.t, "slow eu1 eu3 8ms 10ms")
+		var done atomic.Bool
+		var writer sync.WaitGroup
+		defer writer.Wait()
+		defer done.Store(true)
+		client := s.newClient("eu2")
+		writer.Go(func() {
+			defer client.Close()
+			for n := 1; !done.Load(); n++ {
+				library := fmt.Sprintf("#!lua name=lib\nredis.register_function('f', function() end) -- library %d.", n)
+				_, loadErr := client.Do("FUNCTION", "LOAD", "REPLACE", library)
+				if _, err := client.Do("SET", "noted", fmt.Sprintf("key %d.", n)); err != nil || loadErr != nil {
+					s.t.Error(loadErr, err)
+					return
+				}
+			}
+		})
+		s.await("eu1", "EXISTS noted", "(integer) 1")
+		for range 3 {
+			conn, err := s.clientHost.Dial(s.t.Context(), s.Node("eu1").Addr())
+			succeed(s.t, err)
+			stream, err := rdbsync.Fetch(conn)
+			succeed(s.t, err)
+			file, err := io.ReadAll(stream)
+			succeed(s.t, errors.Join(err, conn.Close()))
+			var library, key int
+			_, err = fmt.Sscanf(string(bytes.Join(regexp.MustCompile(`(library|key) \d+\.`).FindAll(file, -1), nil)), "library %d.key %d.", &library, &key)
+			if succeed(s.t, err); library != key && library != key+1 {
+				s.t.Errorf("a backup has library %d, and a key that notes library %d", library, key)
+			}
+		}
 	})
 }

@@ -25,8 +25,8 @@ type Options struct {
 
 	// Cluster returns the cluster's id, as operators see it.
 	Cluster func() string
-	// Functions returns the code of the function libraries, and Users the encoded users. Neither is
-	// part of the snapshot: they are read from this node just after it was taken.
+	// Functions returns the code of the function libraries, and Users the encoded users. They are
+	// called while all members are paused for the snapshot, and must not block.
 	Functions func() []string
 	Users     func() []byte
 
@@ -79,14 +79,15 @@ func (e *Exporter) ExportOnly(ctx context.Context, w io.Writer, contents Content
 	counted := &countingWriter{w: w}
 	if !contents.Keys {
 		now := e.opts.Now()
-		err := e.beginFile(counted, rdbfile.Header{Time: now}, contents).Close()
+		err := e.beginFile(counted, rdbfile.Header{Time: now}, contents, e.readDefinitions()).Close()
 		return Summary{Time: now, Bytes: counted.n}, err
 	}
 	take := e.opts.Snapshots.Take
 	if contents.Partial {
 		take = e.opts.Snapshots.TakePartial
 	}
-	snap, err := take(ctx)
+	var defined definitions
+	snap, err := take(ctx, func() { defined = e.readDefinitions() })
 	if err != nil {
 		return Summary{}, asFault(err, "TRYAGAIN")
 	}
@@ -97,7 +98,7 @@ func (e *Exporter) ExportOnly(ctx context.Context, w io.Writer, contents Content
 	defer cancel()
 	renewal.Go(func() { snap.KeepAlive(ctx) })
 
-	summary, err := e.writeSnapshot(ctx, counted, snap, contents)
+	summary, err := e.writeSnapshot(ctx, counted, snap, contents, defined)
 	if err != nil && counted.err == nil {
 		err = asFault(err, "ERR")
 	}
@@ -105,7 +106,7 @@ func (e *Exporter) ExportOnly(ctx context.Context, w io.Writer, contents Content
 	return summary, err
 }
 
-func (e *Exporter) writeSnapshot(ctx context.Context, w io.Writer, snap *snapshot.Snapshot, contents Contents) (Summary, error) {
+func (e *Exporter) writeSnapshot(ctx context.Context, w io.Writer, snap *snapshot.Snapshot, contents Contents, defined definitions) (Summary, error) {
 	g := &merger{plan: e.newPlan(snap), tempFile: e.opts.TempFile, now: snap.Time.UnixMilli(), next: slotStart(0)}
 	tick := time.NewTicker(keepAliveInterval)
 	defer tick.Stop()
@@ -119,7 +120,7 @@ func (e *Exporter) writeSnapshot(ctx context.Context, w io.Writer, snap *snapsho
 	if g.fieldsExpire {
 		contents.Version = rdbfile.VersionRedis74
 	}
-	g.out = e.beginFile(w, rdbfile.Header{Time: snap.Time, Keys: g.estimateKeys(), Promise: g.promise()}, contents)
+	g.out = e.beginFile(w, rdbfile.Header{Time: snap.Time, Keys: g.estimateKeys(), Promise: g.promise()}, contents, defined)
 	if err := g.out.Flush(); err != nil {
 		return Summary{}, err
 	}
@@ -146,14 +147,24 @@ func (e *Exporter) newPlan(snap *snapshot.Snapshot) plan {
 	return p
 }
 
+// definitions are what a file has besides the keys. Every member has all of them, so this node's copy stands for the cluster's.
+type definitions struct {
+	users     []byte
+	functions []string
+}
+
+func (e *Exporter) readDefinitions() definitions {
+	return definitions{e.opts.Users(), e.opts.Functions()}
+}
+
 // beginFile writes all that comes before the keys. The writer keeps its first error.
-func (e *Exporter) beginFile(w io.Writer, header rdbfile.Header, contents Contents) *rdbfile.Writer {
+func (e *Exporter) beginFile(w io.Writer, header rdbfile.Header, contents Contents, defined definitions) *rdbfile.Writer {
 	header.Cluster, header.Version = e.opts.Cluster(), contents.Version
 	out := rdbfile.NewWriter(w, header)
 	if contents.Users {
-		_ = out.WriteUsers(e.opts.Users())
+		_ = out.WriteUsers(defined.users)
 	}
-	for _, code := range e.opts.Functions() {
+	for _, code := range defined.functions {
 		_ = out.WriteFunction(code)
 	}
 	return out

@@ -49,19 +49,25 @@ type Snapshot struct {
 // Take takes a snapshot of all members or, if some are unreachable, of the others. It fails
 // with a *NoQuorumError if those lack the read quorum of a slot, and with ErrTooMany. Whatever else
 // goes wrong, it tries again until TakeTimeout.
-func (s *Service) Take(ctx context.Context) (*Snapshot, error) { return s.take(ctx, false) }
+//
+// Each try calls atMoment while all members are paused. It can read what is not in their lanes, and must not block.
+func (s *Service) Take(ctx context.Context, atMoment func()) (*Snapshot, error) {
+	return s.take(ctx, false, atMoment)
+}
 
 // TakePartial is Take without the need for read quorums. [Snapshot.HasQuorum] tells which slots have one.
-func (s *Service) TakePartial(ctx context.Context) (*Snapshot, error) { return s.take(ctx, true) }
+func (s *Service) TakePartial(ctx context.Context, atMoment func()) (*Snapshot, error) {
+	return s.take(ctx, true, atMoment)
+}
 
-func (s *Service) take(ctx context.Context, mayLackSlots bool) (*Snapshot, error) {
+func (s *Service) take(ctx context.Context, mayLackSlots bool, atMoment func()) (*Snapshot, error) {
 	began, absent := time.Now(), absences{}
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		snap := &Snapshot{ID: ID(rand.Uint64()), Ring: s.router.Ring(), service: s, mayLackSlots: mayLackSlots}
 		if len(snap.Ring.Members()) == 0 {
 			return nil, ring.ErrLoading
 		}
-		err := snap.runSteps(ctx, absent)
+		err := snap.runSteps(ctx, absent, atMoment)
 		if err == nil {
 			return snap, nil
 		}
@@ -100,7 +106,7 @@ func (a absences) noteAnswer(member string, err error) (giveUp bool) {
 }
 
 // runSteps is one try.
-func (s *Snapshot) runSteps(ctx context.Context, absent absences) error {
+func (s *Snapshot) runSteps(ctx context.Context, absent absences, atMoment func()) error {
 	if err := s.prepareMembers(ctx, absent); err != nil {
 		return err
 	}
@@ -112,6 +118,7 @@ func (s *Snapshot) runSteps(ctx context.Context, absent absences) error {
 		return err
 	}
 	s.Time = s.service.now()
+	atMoment()
 	return s.runStep(ctx, message{step: stepResume, id: s.ID})
 }
 
