@@ -21,6 +21,7 @@ type scenario struct {
 	// roundTrip, unless it is 0, puts the nodes on hosts that are so far apart. Clients reach them without delay.
 	roundTrip time.Duration
 	lag       time.Duration // is added to the round trips of the last node
+	mixed     bool          // the first node runs the old program on both sides
 	steps     []step
 }
 
@@ -40,6 +41,9 @@ type step struct {
 	endsNode bool // the fault does
 	// mustRecover has the clients work until well after the fault, and compares their rate with that before it.
 	mustRecover bool
+	// work replaces the clients, if they do more than repeat a request. It returns the times in order.
+	work    func(context.Context, *system.Cluster) outcome
+	allowed allowance
 }
 
 // client is one connection.
@@ -90,6 +94,10 @@ func scenarios() []scenario {
 		{name: "limits", nodes: 1, flags: "--request-memory 64MiB", steps: large(16, 24, 36)},
 		{name: "shapes-3", nodes: 3, roundTrip: roundTrip, steps: allShapes()},
 		{name: "shapes-6", nodes: 6, roundTrip: roundTrip, steps: mainShapes()},
+		pipelines(),
+		slowReaders(),
+		workers(),
+		upgrade(),
 		slowNode(),
 		frozenNode("pipelines", numbered(hotKeys, "SADD {led&} x; EXPIRE {led&} 600;"), "SADD {led&} y"),
 		frozenNode("readers", "MGET"+numbered(hotKeys, " {led&}"), "INCR {led&}"),

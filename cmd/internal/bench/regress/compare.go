@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
+	"github.com/dynaring/dynaring/cmd/internal/bench/system"
 	"github.com/dynaring/dynaring/cmd/internal/launch"
 	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
@@ -33,7 +34,9 @@ func Compare(ctx context.Context, o measure.Options) error {
 		}
 	}
 	var findings []string
+	oldRelease := system.VersionOf(programs[0], "version")
 	for _, s := range chosen {
+		s.grantAllowances(oldRelease)
 		found, err := s.compare(ctx, o, programs)
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -76,7 +79,7 @@ func (s scenario) compare(ctx context.Context, o measure.Options, programs [2]st
 		if err != nil {
 			return nil, err
 		}
-		if !slices.ContainsFunc(all, func(t turns) bool { return t.regressions() != nil }) {
+		if !s.mayBeWorse(all) {
 			break
 		}
 	}
@@ -85,12 +88,21 @@ func (s scenario) compare(ctx context.Context, o measure.Options, programs [2]st
 		table[0] = append(table[0], figure.name)
 	}
 	for i, t := range all {
-		table = append(table, append([]string{s.steps[i].name, fmt.Sprint(len(t[0]))}, t.row()...))
-		if worse := t.regressions(); worse != nil {
+		table = append(table, append([]string{s.steps[i].title(), fmt.Sprint(len(t[0]))}, t.row()...))
+		if worse := t.regressions(s.steps[i].allowed); worse != nil {
 			found = append(found, fmt.Sprintf("%s, %s: %s", s.name, s.steps[i].name, strings.Join(worse, "; ")))
 		}
 	}
 	o.PrintTable(table)
 	fmt.Println()
 	return found, nil
+}
+
+func (s scenario) mayBeWorse(all []turns) bool {
+	for i, t := range all {
+		if t.regressions(s.steps[i].allowed) != nil {
+			return true
+		}
+	}
+	return false
 }

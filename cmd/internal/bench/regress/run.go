@@ -42,6 +42,7 @@ func (s scenario) withHosts(ctx context.Context, run func(context.Context, []*ne
 func (s scenario) runRound(ctx context.Context, o measure.Options, hosts []*netlab.Host, programs [2]string, round int, all []turns) error {
 	var clusters [2]*system.Cluster
 	for side := range clusters {
+		o.Beside = programs[:1]
 		o.Binary, o.Members, o.Hosts, o.Port = programs[side], s.nodes, hosts, o.Port+side*system.Ports
 		c := &system.Cluster{Options: o, Args: strings.Fields(s.flags)}
 		c.Args = append(c.Args, "--addr-mode", "both") // for findLedTags
@@ -66,12 +67,12 @@ func (s scenario) runRound(ctx context.Context, o measure.Options, hosts []*netl
 		}
 		return both.Wait()
 	}
-	err := onBoth(false, func(side int) error { return clusters[side].Grow(ctx, s.nodes) })
+	err := onBoth(false, func(side int) error { return s.startCluster(ctx, clusters[side]) })
 	if err == nil && s.roundTrip > 0 {
 		time.Sleep(warmUp)
 	}
 	for i, step := range s.steps {
-		if err == nil && (round == 0 || all[i].regressions() != nil) {
+		if err == nil && (round == 0 || all[i].regressions(step.allowed) != nil) {
 			err = onBoth(round > 0 && step.pause == 0 && step.fault == nil, func(side int) error {
 				r, err := step.run(ctx, clusters[side])
 				all[i][side] = append(all[i][side], r)
@@ -80,6 +81,15 @@ func (s scenario) runRound(ctx context.Context, o measure.Options, hosts []*netl
 		}
 	}
 	return err
+}
+
+func (s scenario) startCluster(ctx context.Context, c *system.Cluster) error {
+	if s.mixed {
+		if err := startOldProgram(c, 0); err != nil {
+			return err
+		}
+	}
+	return c.Grow(ctx, s.nodes)
 }
 
 // prepareKeys sends the request that is not measured, and returns the result of findLedTags for the first node.
@@ -148,7 +158,17 @@ type outcome struct {
 	failures []error
 }
 
+// add records a request that has begun at some time, and has just ended.
+func (o *outcome) add(began time.Time, err error) {
+	if o.times = append(o.times, time.Since(began)); err != nil {
+		o.failures = append(o.failures, err)
+	}
+}
+
 func (s step) runClients(ctx context.Context, c *system.Cluster, tags *strings.Replacer) (clients, rivals outcome) {
+	if s.work != nil {
+		return s.work(ctx, c), outcome{}
+	}
 	var done atomic.Bool
 	var competing sync.WaitGroup
 	competing.Go(func() { rivals = s.runGroup(ctx, c, tags, s.rivals, func(int) bool { return !done.Load() }) })
@@ -172,11 +192,11 @@ func (s step) runGroup(ctx context.Context, c *system.Cluster, tags *strings.Rep
 				time.Sleep(time.Duration((0.5 + rng.Float64()) * float64(s.pause)))
 				commands, began := expand(request, i, rng), time.Now()
 				err := s.send(ctx, conn, commands...)
-				mu.Lock()
-				o.times = append(o.times, time.Since(began))
 				if err != nil {
-					o.failures = append(o.failures, fmt.Errorf("at %s, %w", c.Name(node), err))
+					err = fmt.Errorf("at %s, %w", c.Name(node), err)
 				}
+				mu.Lock()
+				o.add(began, err)
 				mu.Unlock()
 			}
 		})

@@ -56,7 +56,7 @@ func Dynaring(name, binary string, config *tls.Config, args ...string) Spec {
 		}
 		err := c.startNodes(cmp.Or(o.Members, Replicas))
 		s.Nodes, s.HTTPAddrs, s.Loader, s.ready = c.Nodes, c.HTTPAddrs(), servers, c.founded
-		s.Version = "dynaring " + versionOf(binary, "version")
+		s.Version = "dynaring " + VersionOf(binary, "version")
 		return err
 	}}
 }
@@ -121,7 +121,10 @@ func (c *Cluster) ClusterClient(int) redis.UniversalClient {
 }
 
 // Start starts a node, which joins the others if it is new.
-func (c *Cluster) Start(i int) error {
+func (c *Cluster) Start(i int) error { return c.StartProgram(i, c.Binary) }
+
+// StartProgram is Start with another binary than the cluster's.
+func (c *Cluster) StartProgram(i int, binary string) error {
 	args := []string{
 		"serve", "--name", c.Name(i), "--data-dir", c.Data(i), "--cache", cacheSize,
 		"--addr", c.Addr(i), "--gossip-addr", c.addrAt(i, gossipPort), "--peer-addr", c.addrAt(i, peerPort),
@@ -142,7 +145,7 @@ func (c *Cluster) Start(i int) error {
 	for _, seed := range c.addrsAt(gossipPort) {
 		args = append(args, "--join", seed)
 	}
-	p, err := startNode(c.Options, i, c.Binary, append(args, c.Args...)...)
+	p, err := startNode(c.Options, i, binary, append(args, c.Args...)...)
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func ReplicatedRedis() Spec {
 		if o.Unsynced {
 			return launchRedis(Replicas, "WAIT 1 0")(s, o)
 		}
-		if program, err := findProgram(o, "redis-server"); err == nil && withoutWaitAOF.MatchString(versionOf(program, "--version")) {
+		if program, err := findProgram(o, "redis-server"); err == nil && withoutWaitAOF.MatchString(VersionOf(program, "--version")) {
 			return fmt.Errorf("%s has no WAITAOF, and Redis 7.2 or later is %w", program, ErrMissing)
 		}
 		return launchRedis(Replicas, "WAITAOF 1 1 0", "--appendonly", "yes", "--appendfsync", "always")(s, o)
@@ -88,7 +88,7 @@ func (s *System) launchMaster(o measure.Options, name string, nodes int, args []
 	if err != nil {
 		return err
 	}
-	s.Version = name + " " + versionOf(program, "--version")
+	s.Version = name + " " + VersionOf(program, "--version")
 	for i := range nodes {
 		own := []string{"--bind", ipOf(o, i), "--port", strconv.Itoa(o.Port + i), "--dir", dataDir(o, i)}
 		if i > 0 {

@@ -152,7 +152,8 @@ func findProgram(o measure.Options, name string) (string, error) {
 // release finds the version in what programs print about themselves.
 var release = regexp.MustCompile(`(?:^dynaring |^kvrocks (?:version )?|v=)(\S+)`)
 
-func versionOf(program, arg string) string {
+// VersionOf returns the release that a program names when it gets an argument.
+func VersionOf(program, arg string) string {
 	out, _ := exec.Command(program, arg).Output()
 	if found := release.FindSubmatch(out); found != nil {
 		return string(found[1])

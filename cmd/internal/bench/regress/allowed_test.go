@@ -1,0 +1,25 @@
+package regress
+
+import "testing"
+
+func TestOnlyPipelinesAcrossSlotsMayCostMore(t *testing.T) {
+	t.Parallel()
+	twice := turns{{{figures: [len(figures)]float64{1: 1000}}}, {{figures: [len(figures)]float64{1: 1900}}}}
+	for _, c := range []struct {
+		release, request string
+		isWorse          bool
+	}{
+		{"0.14.0+devel", "SET a x; SET b x", false},
+		{"0.14.0", "MULTI; INCR a; EXEC; EVAL return(1) 1 b", false},
+		{"0.15.0", "SET a x; SET b x", true},
+		{"0.14.0", "GET a; GET b", true},
+		{"0.14.0", "MSET a x b x", true},
+		{"0.14.0", "INCR n#; EXPIRE n# 600", true},
+		{"0.14.0", "MULTI; INCR a; INCR b; EXEC", true},
+	} {
+		s := scenario{steps: []step{{clients: spread(1, c.request)}}}
+		if s.grantAllowances(c.release); s.mayBeWorse([]turns{twice}) != c.isWorse {
+			t.Errorf("%s beside %s may cost %v", c.request, c.release, s.steps[0].allowed)
+		}
+	}
+}
