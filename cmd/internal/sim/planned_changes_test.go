@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 const (
@@ -191,6 +192,45 @@ func TestLeaveHoldsUpNoWrite(t *testing.T) {
 		c.awaitRemoved(t, "n4", write)
 		for range 100 {
 			write()
+		}
+	})
+}
+
+// A node that stops cleanly finishes what it has begun for other nodes, and hands back the rest (invariant: planned changes).
+func TestRestartsCauseNoErrors(t *testing.T) {
+	testenv.Medium(t)
+	settledCluster(t, 4, 1, func(t *testing.T, c *Cluster, rng *rand.Rand) {
+		for i, name := range c.Names() {
+			for _, other := range c.Names()[:i] {
+				c.Net.SetDelay(name, other, time.Millisecond, 3*time.Millisecond)
+			}
+		}
+		host := c.Net.Host("load", "127.0.2.31")
+		var clients sync.WaitGroup
+		var done atomic.Bool
+		defer clients.Wait()
+		defer done.Store(true)
+		for _, name := range []string{"SET and GET", "INCR", "one-slot MULTI", "cross-slot MULTI", "WATCH", "script", "BLPOP"} {
+			for n := range 4 {
+				client := NewClient(host, c.Node(fmt.Sprint("n", 1+n%2)).Addr(), 10*time.Second)
+				clients.Go(func() {
+					defer client.Close()
+					for i := 1; !done.Load(); i++ {
+						began := time.Now()
+						err := steadyLoads[name](client, fmt.Sprint(strings.Fields(name)[0], n, ":"), i)
+						if took := time.Since(began); err != nil || took > slowestCommand {
+							t.Errorf("%s took %v: %v", name, took, err)
+							return
+						}
+					}
+				})
+			}
+		}
+		for _, name := range []string{"n3", "n4", "n3", "n4"} {
+			time.Sleep(time.Duration(100+rng.IntN(100)) * time.Millisecond)
+			succeed(t, c.Stop(name))
+			succeed(t, c.Start(name))
+			succeed(t, c.AwaitReady())
 		}
 	})
 }

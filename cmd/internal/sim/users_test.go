@@ -164,3 +164,14 @@ func TestUsersChangeBesideAFrozenNode(t *testing.T) {
 		}
 	})
 }
+
+// When a change of users is acknowledged, it holds even at a node that the majority does not need.
+func TestUsersChangeHoldsEverywhereAtItsReply(t *testing.T) {
+	inSite(t, 3, nil, func(s *siteRun) {
+		s.mustFault(s.t, "slow eu1 eu3 15ms 20ms", "slow eu2 eu3 15ms 20ms")
+		s.want("eu1", "ACL SETUSER app on >secret +@all ~*", "OK")
+		s.want("eu3", "AUTH app secret", "OK")
+		s.want("eu1", "ACL SETUSER app -get", "OK")
+		s.want("eu3", "GET key", "-NOPERM")
+	})
+}

@@ -158,7 +158,9 @@ func (n *Node) enterAnyway(slots []uint16) Tenure {
 	return Tenure{}
 }
 
-// acquire claims slots until it has entered them. A claim that has begun may outlast its patience.
+// acquire claims slots until it has entered them. A claim that has begun may outlast its patience, or none would succeed
+// over a slow link. That cannot deadlock with the locks that the caller holds elsewhere: members answer each step of a claim
+// within QueueWait, and name the slots that are unfinished instead of waiting for them.
 func (n *Node) acquire(slots []uint16, patience time.Duration, giveUp func() bool) (Tenure, leadership.Result) {
 	if t, ok := n.enter(slots); ok {
 		return t, leadership.OK
