@@ -21,6 +21,7 @@
 //	plan        which commands of a pipeline run together
 //	txn         slot locks, two-phase commit, recovery
 //	keyspace    scanning, counting and sweeping all keys; expiry notifications, with activeexpiry
+//	dblock      the locks that keep clients out of a database while it is flushed
 //	blocking    the wait queues of blocking commands, whose logic is in waitq
 //	coalesce    merging the batches of concurrent clients, with batcher
 //	forward     running a command on another node
@@ -45,6 +46,7 @@
 //	execute.go     running the commands that other nodes forward
 //	ask.go         running commands for other commands
 //	transact.go    the way into package txn
+//	flush*.go      FLUSHDB and FLUSHALL; share.go has other commands wait for them
 //	multikey.go    RENAME, SMOVE and the like, composed of single-key commands
 //	pagedcopy.go   RENAME, COPY and MOVE of a key that no request has the memory for
 //	waiter.go      a blocked client; wait_turn.go keeps its place in the order, wait_probe.go avoids

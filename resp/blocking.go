@@ -157,6 +157,7 @@ func (b *batch) retryAfterPause(w *blockedClient) {
 func (b *batch) retryBlocked(w *blockedClient) {
 	b.ss.Epoch.Add(1)
 	defer b.ss.Epoch.Add(1)
+	defer b.Keys.Share.Release()
 	if err := cmp.Or(b.Authorize(w.command, w.args), b.checkWrite(w.command, w.args)); err != nil {
 		w.reply, w.done = err, true
 	} else if !b.closeIfKilled() {
@@ -168,6 +169,7 @@ func (b *batch) retryBlocked(w *blockedClient) {
 func (b *batch) endWait(w *blockedClient) {
 	b.midWrite = true // what was popped may have to be given back
 	defer func() { b.midWrite = false }()
+	defer b.Keys.Share.Release()
 	w.Leave(b.Context)
 	if b.ss.blocked == w {
 		b.ss.blocked = nil

@@ -164,7 +164,7 @@ func TestPauseWaitsForAWriteBehindUnreadReplies(t *testing.T) {
 		n.do(n.client(), words("SET big "+strings.Repeat("v", 2*minShare)))
 		slow := newTalker(t, l.dial("127.0.0.1"))
 		defer slow.Close()
-		slow.send("MULTI", "GET big", "GET big", "GET big", "FLUSHDB", "EXEC")
+		slow.send("MULTI", "GET big", "GET big", "GET big", "PUBLISH c m", "EXEC")
 		time.Sleep(time.Second)
 		newTalker(t, l.dial("127.0.0.2")).asksInVain("CLIENT PAUSE 100000 WRITE", "-UNCERTAIN the pause has begun")
 	})

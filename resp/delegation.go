@@ -94,6 +94,7 @@ func (s *Server) RunDelegated(ctx context.Context, body []byte) (response []byte
 		b := s.getBatch(ctx, ss)
 		b.hooked, b.Command = false, commands[0].Command
 		if req.Hot != nil {
+			b.Keys.Share.Table = nil // a flush is waiting for the share at the client's node
 			response = s.scripts.RunDelegated(&b.Caller, &req, commands).Encode()
 		} else {
 			replies := b.runDelegated(&req, commands)
@@ -109,6 +110,7 @@ func (s *Server) RunDelegated(ctx context.Context, body []byte) (response []byte
 
 func (b *batch) runDelegated(req *delegate.Request, commands []dispatch.Invocation) (replies [][]byte) {
 	defer b.Reset()
+	defer b.Keys.Share.Release()
 	if req.IsMulti {
 		b.appendReply(b.runMulti(commands, req.Watched))
 		return [][]byte{b.buf}

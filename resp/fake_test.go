@@ -453,6 +453,8 @@ func (n *fakeNode) Seek(_ context.Context, _ int, db uint8, slot uint16, is func
 	return nil, nil
 }
 
+func (n *fakeNode) CheckSweep(int, []ring.Range) error { return nil }
+
 func (n *fakeNode) Sweep(_ context.Context, _ route.Quorum, dbs wire.DBs, in []ring.Range, handle func([]wire.KeyedCell) error) error {
 	for keys := range slices.Chunk(n.liveIn(dbs, in), 7) {
 		var cells []wire.KeyedCell

@@ -51,6 +51,13 @@ type link struct {
 // commit runs the transaction. A key that all clients read must not make them take turns. So its slot is locked only if that
 // is needed for the order, and then only if it is free, or if the clients take turns anyway.
 func (j *join) commit() error {
+	for i := range j.steps { // also for the reads that run in another Pipeline
+		if st := &j.steps[i]; st.hasCalls() {
+			if err := j.b.Keys.UseDB(j.b.Context, st.db); err != nil {
+				return err
+			}
+		}
+	}
 	p, o := j.plan, txn.Options{Slots: j.plan.Locked}
 	if p.Order == plan.Strict && len(p.OnlyRead) > 0 {
 		all := slices.Concat(p.Locked, p.OnlyRead)

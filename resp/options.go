@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/dblock"
 	"github.com/dynaring/dynaring/coordinator/eviction/access"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/coordinator/plan"
@@ -38,6 +39,9 @@ type Options struct {
 	Cluster dispatch.Cluster // required
 
 	Feed dispatch.ChangeFeed // required
+
+	// DatabaseLocks are the locks of flushes; nil: those of this server alone, in memory.
+	DatabaseLocks *dblock.Table
 
 	// Delegate takes the transactions of the clients while this node is ejected, and the scripts of hot slots.
 	Delegate delegate.Client
@@ -131,6 +135,9 @@ func (o *Options) check() error {
 	}
 	if o.TempFile == nil {
 		o.TempFile = func() (output.TempFile, error) { return nil, errors.ErrUnsupported }
+	}
+	if o.DatabaseLocks == nil {
+		o.DatabaseLocks = dblock.New(dblock.Options{})
 	}
 	if o.Bound == nil {
 		o.Bound = maxdata.NewMonitor()

@@ -70,6 +70,7 @@ func (s *Server) RunShipped(g *txn.Guest, q route.Quorum, scripts []txn.Shipment
 	var err error
 	panicked := s.opts.Panics.Catch(func() {
 		b := s.getBatch(context.Background(), ss)
+		b.Keys.Share.Table = nil // a flush is waiting for the share at the client's node
 		err = s.scripts.RunShipped(&b.Caller, g, scripts)
 		s.CountLookups(b.Keys.Found, b.Keys.Missed)
 		s.putBatch(b)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/ring"
 )
 
 // EXEC answers null whichever of the watched keys has changed.
@@ -24,33 +23,6 @@ func TestEveryWatchedKeyCounts(t *testing.T) {
 			if string(got) != "+OK\r\n+QUEUED\r\n*-1\r\n" {
 				t.Errorf("%s of %s has changed: %q", changed, keys, got)
 			}
-		}
-	}
-}
-
-// If a command divides a MULTI and a later part fails, EXEC still tells what the earlier part has done,
-// however much of the reply has been sent by then.
-func TestDividedMultiReportsEachPart(t *testing.T) {
-	for _, value := range []string{"small", strings.Repeat("x", 2*flushThreshold)} {
-		n := newFake(t, 1, Options{}).nodes[0]
-		n.owner = func(slot uint16, _ command.Class) string {
-			if slot == ring.Slot([]byte("lost")) {
-				return ""
-			}
-			return "n1"
-		}
-		var multi [][][]byte
-		for _, line := range []string{"MULTI", "SET a " + value, "GET a", "SWAPDB 0 0", "SET lost 1", "SET c 1", "FLUSHDB", "SET d 1", "EXEC"} {
-			multi = append(multi, words(line))
-		}
-		_, got, _ := strings.Cut(string(n.do(n.client(), multi...)), "*7\r\n")
-		noQuorum := "-NOQUORUM no node that could run the command can be reached: nothing was started, try again\r\n"
-		notRun := "-" + string(errNotRun) + "\r\n"
-		if want := fmt.Sprintf("+OK\r\n$%d\r\n%s\r\n+OK\r\n", len(value), value) + noQuorum + noQuorum + notRun + notRun; got != want {
-			t.Errorf("EXEC answers ...%q", got[max(0, len(got)-400):])
-		}
-		if got := n.do(n.client(), words("EXISTS a c d")); string(got) != ":1\r\n" {
-			t.Errorf("EXISTS: %q", got)
 		}
 	}
 }

@@ -132,6 +132,7 @@ type Command struct {
 	ChecksWatch        bool // its failure aborts the transaction
 	StoresCommitted    bool // it stores a write of a transaction that has committed
 	publishesNothing   bool // its write causes no keyspace event
+	takesAnyKey        bool // also one that is longer than the limit has since become
 	RemovesExpired     bool // its own event is the expiry of a hash's fields
 
 	eventClass  wire.Events

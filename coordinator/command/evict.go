@@ -49,6 +49,9 @@ func evict(tx *Tx, c *Call) Reply {
 	if len(c.Args[2]) != 8 {
 		return tx.Fail(ErrSyntax)
 	}
+	if isFlushRecord(c.Key.Key) { // its sweep would take the flush for finished
+		return Int(0)
+	}
 	live := tx.Exists()
 	if !live && !IsLongExpired(tx.cell, tx.Now) || tx.cell.Digest() != binary.LittleEndian.Uint64(c.Args[2]) {
 		return Int(0)

@@ -29,9 +29,8 @@ const (
 	Page = "dynaring.page"
 	Fill = "dynaring.fill"
 
-	// Steps of FLUSHDB and FLUSHALL.
+	// A step of FLUSHDB and FLUSHALL, beside those in flush.go.
 	Drop = "dynaring.drop"
-	Wipe = "dynaring.wipe"
 
 	// Steps of blocking commands.
 	GiveBack    = "dynaring.giveback"
@@ -83,10 +82,6 @@ var internalCommands = []Command{
 	{
 		Spec: spec.Spec{Name: Drop, Arity: -3}, Internal: true,
 		Class: RMW, Parse: parseContextArg, Handler: drop, Event: EventNamed("del"),
-	},
-	{
-		Spec: spec.Spec{Name: Wipe, Arity: 3}, Internal: true,
-		Class: Blind, Leaderless: true, Parse: parseContextArg, Handler: wipe, publishesNothing: true,
 	},
 	{
 		Spec: spec.Spec{Name: RemoveExpired, Arity: 3}, Internal: true,
@@ -243,14 +238,6 @@ func (tx *Tx) deleteSeen(seen *version.Context, numbers [][]byte) Reply {
 		}
 	}
 	tx.Apply(deletion)
-	return OK()
-}
-
-// wipe deletes the versions in a causal context and all versions that are here. It writes a
-// tombstone even if nothing is live here, because other replicas may hold a live version.
-func wipe(tx *Tx, c *Call) Reply {
-	all := c.Context.Union(tx.cell.Context())
-	tx.Apply(replica.Change{Kind: replica.Delete, Context: &all})
 	return OK()
 }
 

@@ -34,18 +34,14 @@ const (
 // With asked.TwoSites, dead cells count too: another site may not have their tombstones yet.
 //
 // A page that cannot be read, or that handle fails on, is tried again a few times; only ctx
-// bounds the whole. Sweep fails before it begins with *route.NoQuorumError if fewer than R of a
-// slot's owners can be reached, and with ring.ErrLoading. Calls of handle do not overlap.
+// bounds the whole. Sweep begins with [Scanner.CheckSweep]. Calls of handle do not overlap.
 func (sc *Scanner) Sweep(ctx context.Context, asked route.Quorum, dbs wire.DBs, in []ring.Range, handle func([]wire.KeyedCell) error) error {
-	v := sc.router.View()
-	if v.Ring == nil {
-		return ring.ErrLoading
-	}
-	s := sweeper{sc: sc, ctx: ctx, r: asked.R, withDead: asked.TwoSites, dbs: dbs, in: orAllSlots(in), handle: handle, handling: make(chan struct{}, 1)}
-	s.deadBy = sc.opts.Now().Add(-replica.ClockMargin).UnixMilli()
-	if err := sc.checkReachable(&v, s.r, s.in); err != nil {
+	if err := sc.CheckSweep(asked.R, in); err != nil {
 		return err
 	}
+	v := sc.router.View()
+	s := sweeper{sc: sc, ctx: ctx, r: asked.R, withDead: asked.TwoSites, dbs: dbs, in: orAllSlots(in), handle: handle, handling: make(chan struct{}, 1)}
+	s.deadBy = sc.opts.Now().Add(-replica.ClockMargin).UnixMilli()
 	if err := s.sweepHandoffs(&v); err != nil {
 		return err
 	}
@@ -56,10 +52,14 @@ func (sc *Scanner) Sweep(ctx context.Context, asked route.Quorum, dbs wire.DBs, 
 	return g.Wait()
 }
 
-// checkReachable fails with *route.NoQuorumError unless R owners of each slot can be reached.
-func (sc *Scanner) checkReachable(v *route.View, r int, ranges []ring.Range) error {
+// CheckSweep fails with *route.NoQuorumError unless R owners of each slot can be reached, and with ring.ErrLoading.
+func (sc *Scanner) CheckSweep(r int, in []ring.Range) error {
+	v := sc.router.View()
+	if v.Ring == nil {
+		return ring.ErrLoading
+	}
 	missed := &route.NoQuorumError{Op: route.OpScan}
-	if sc.addUnreachable(missed, v, r, ranges, nil); len(missed.Slots) == 0 {
+	if sc.addUnreachable(missed, &v, r, orAllSlots(in), nil); len(missed.Slots) == 0 {
 		return nil
 	}
 	sc.quorums.Counters.NoQuorum.Add(1)

@@ -92,6 +92,14 @@ type Executor interface {
 	CountLookups(found, missed int64)
 }
 
+// Flush takes part in a transaction that flushes databases. An error aborts the transaction.
+type Flush interface {
+	// BeforeCalls comes before each batch of calls, and may execute others first.
+	BeforeCalls(calls []command.Call) error
+	// BeforeCommit is called under all slot locks.
+	BeforeCommit() error
+}
+
 // Options are what is known of a transaction before it runs.
 type Options struct {
 	Session
@@ -131,6 +139,9 @@ type Options struct {
 	Queued bool
 	// Guard judges the replies to the calls of [Txn.Finish] under their locks. Its error aborts the transaction.
 	Guard func() error
+
+	// Flush is set if the transaction may flush databases. It then always has a commit record, so that a takeover decides it for good.
+	Flush Flush
 
 	// Workspace runs the calls over this node's replica, where it can (workspace.go). It suits a body that chooses
 	// each call from the replies to earlier ones.

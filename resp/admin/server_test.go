@@ -58,6 +58,8 @@ func (n *fakeNode) CountOthers(context.Context, int) ([]wire.DBCount, error) {
 	return []wire.DBCount{{DB: 3, KeyCount: wire.KeyCount{Live: 5, Expiring: 2, TTL: 9, Subexpiry: 1}}}, nil
 }
 
+func (n *fakeNode) CheckSweep(int, []ring.Range) error { return nil }
+
 func (n *fakeNode) Sweep(context.Context, route.Quorum, wire.DBs, []ring.Range, func([]wire.KeyedCell) error) error {
 	n.now.Add(n.took.Load())
 	return nil

@@ -7,7 +7,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/coordinator/quorum"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/broadcast"
@@ -23,6 +22,7 @@ import (
 type Backend interface {
 	coordinator.Cluster
 	coordinator.WaitQueues
+	coordinator.Sweeper
 	// Take returns how much a blocked client may pop of a key that this node leads
 	// ([waitq.LeaderSide.Take]).
 	Take(k waitq.Key, t waitq.Turn, want waitq.Want, n int) waitq.Share
@@ -42,10 +42,6 @@ type Backend interface {
 	// Seek searches a slot of a database for the first position that the function is accepts,
 	// and returns its After; nil if there is none.
 	Seek(ctx context.Context, r int, db uint8, slot uint16, is func(after []byte) bool) (after []byte, err error)
-	// Sweep calls handle, page by page, with every cell of the databases in the ranges of slots
-	// (nil: in all slots) that is live on some reachable replica. Each cell is merged from its
-	// replicas, and has no value. Sweep may retry a page on which handle has failed.
-	Sweep(ctx context.Context, asked route.Quorum, dbs wire.DBs, in []ring.Range, handle func(cells []wire.KeyedCell) error) error
 }
 
 // Cluster is what the server needs to know of this node and of the other members.

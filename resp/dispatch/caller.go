@@ -30,9 +30,6 @@ type Caller struct {
 
 	// Keys runs commands on keys. Use Ask or Pipeline, which apply the session's quorums first.
 	Keys coordinator.Pipeline
-	// Flushing marks writes as those of FLUSHDB or FLUSHALL, so that caches are not invalidated key
-	// by key.
-	Flushing bool
 
 	// ScriptSawSecret is set once a script of this batch has called a command with a password, which
 	// must have come from the script's text or arguments. No log may show these.
@@ -72,10 +69,7 @@ type Invocation struct {
 func (c *Caller) Pipeline() *coordinator.Pipeline {
 	p := &c.Keys
 	p.Proto, p.Quorum = c.Proto, c.Quorum()
-	switch p.By = 0; {
-	case c.Flushing:
-		p.By = wire.ByFlush
-	case c.Session.Tracking:
+	if p.By = 0; c.Session.Tracking {
 		p.By = c.Server.Tracker.WriterID(c.Session.Cache)
 	}
 	return p

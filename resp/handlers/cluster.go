@@ -200,6 +200,9 @@ func parseSlot(arg []byte) (uint16, error) {
 
 func clusterCountKeysInSlot(c *dispatch.Caller, args [][]byte) any {
 	slot, err := parseSlot(args[2])
+	if err == nil {
+		err = c.Keys.UseDB(c.Context, 0)
+	}
 	var k wire.KeyCount
 	if err == nil {
 		k, err = c.Server.Backend.Count(c.Context, quorum.ScanQuorum{R: c.Session.R}, 0, ring.Range{Lo: slot, Hi: slot})
@@ -218,6 +221,9 @@ func clusterGetKeysInSlot(c *dispatch.Caller, args [][]byte) any {
 	}
 	if err == nil && (n < 0 || n >= ring.Slots || most < 0) {
 		err = errSlotNumber
+	}
+	if err == nil {
+		err = c.Keys.UseDB(c.Context, 0)
 	}
 	if err != nil {
 		return err

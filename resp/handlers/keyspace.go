@@ -102,7 +102,7 @@ func swapDB(c *dispatch.Caller, args [][]byte) any {
 }
 
 func dbSize(c *dispatch.Caller, _ [][]byte) any {
-	k, err := readKeyspace(c, func(q quorum.ScanQuorum) (wire.KeyCount, error) { return c.CountKeys(c.Context, q, c.Session.DB) })
+	k, err := readKeyspace(c, wire.KeyCount{}, func(q quorum.ScanQuorum) (wire.KeyCount, error) { return c.CountKeys(c.Context, q, c.Session.DB) })
 	if err != nil {
 		return err
 	}

@@ -17,13 +17,17 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Read-your-writes for keyspace commands in a script or MULTI. KEYS, SCAN, DBSIZE and FLUSHDB read what
+// Read-your-writes for keyspace commands in a script or MULTI. KEYS, SCAN and DBSIZE read what
 // is stored, and a transaction stores nothing before its commit. So they also look up each key
 // that the transaction has written.
 
 // readKeyspace calls read with the client's quorum. In a transaction it first takes the locks, and the quorum includes their
-// leaders. So the read sees all earlier writes to the transaction's slots, and no later one.
-func readKeyspace[T any](c *dispatch.Caller, read func(quorum.ScanQuorum) (T, error)) (none T, _ error) {
+// leaders. So the read sees all earlier writes to the transaction's slots, and no later one. none is the result for a
+// database without keys, as it is once the transaction has flushed it.
+func readKeyspace[T any](c *dispatch.Caller, none T, read func(quorum.ScanQuorum) (T, error)) (T, error) {
+	if err := c.Keys.UseDB(c.Context, c.Session.DB); err != nil || c.Keys.HasFlushed(c.Session.DB) {
+		return none, err
+	}
 	t := c.Keys.Txn()
 	if t == nil {
 		return read(quorum.ScanQuorum{R: c.Session.R})
@@ -123,10 +127,16 @@ func uncommittedKeyDelta(c *dispatch.Caller) (n int64, err error) {
 	if err != nil {
 		return 0, err
 	}
+	for i := range now {
+		n += now[i].Int()
+	}
+	if c.Keys.HasFlushed(c.Session.DB) {
+		return n, nil
+	}
 	others := coordinator.Pipeline{Cluster: c.Keys.Cluster, Env: c.Keys.Env, Proto: c.Proto, Quorum: route.Quorum{R: c.Session.R}}
 	before, err := others.Ask(c.Context, exist...)
 	for i := range before {
-		n += now[i].Int() - before[i].Int()
+		n -= before[i].Int()
 	}
 	return n, err
 }

@@ -78,6 +78,9 @@ func (s *Runner) transact(c *dispatch.Caller, jobs []*Job) error {
 		o.Busy = BusyPolicy(c, jobs[0].function != nil)
 	}
 	if c.Keys.Txn() == nil {
+		if err := c.Keys.UseDB(c.Context, c.Session.DB); err != nil { // also for a leader that runs them
+			return err
+		}
 		if err := s.delegate(c, jobs, &o); txn.MayHaveCommitted(err) {
 			return err
 		}

@@ -21,6 +21,7 @@ const (
 	VersionClientOrders    Version = 10 // the broadcasts of CLIENT KILL, PAUSE and UNPAUSE
 	VersionTxnTime         Version = 10 // forward.Exec.Thaws, and the "expired" events of a workspace
 	VersionAdmission       Version = 10 // ring.Admitted, the last step of a new site
+	VersionDatabaseLocks   Version = 10 // KindDatabaseLock, the redo record of a flush, and the time in its deletions
 	VersionClusterPassword Version = 10 // requirepass in the register of users, and its history
 	VersionMTUProbe        Version = 10 // flagProbe in a hello
 	VersionOrdered         Version = 10 // KindOrdered, also through a relay

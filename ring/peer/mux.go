@@ -78,6 +78,9 @@ func (m *Mux) Go(serve func(req *Request, body []byte)) Handler {
 	}
 }
 
+// Spawn runs the rest of a request on a goroutine, for a handler that has to begin requests in their order.
+func (m *Mux) Spawn(rest func()) { m.running.Go(rest) }
+
 // Run runs the queues' workers beside transport, which must not call Serve after it has returned.
 // Run returns transport's error once all work that has begun has ended.
 func (m *Mux) Run(ctx context.Context, transport func(context.Context) error) error {

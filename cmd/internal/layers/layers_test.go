@@ -98,7 +98,7 @@ var lines = [][]string{
 	{"coordinator/eviction"},
 	{"coordinator"},
 	{"coordinator/backup/export", "coordinator/coalesce", "coordinator/plan", "coordinator/txn"},
-	{"coordinator/backup/snapshot", "coordinator/command/catalog", "coordinator/forward", "coordinator/keyspace"},
+	{"coordinator/backup/snapshot", "coordinator/command/catalog", "coordinator/dblock", "coordinator/forward", "coordinator/keyspace"},
 	{"coordinator/activeexpiry", "coordinator/blocking", "coordinator/command/keycmd", "coordinator/quorum"},
 	{"coordinator/command/datatype", "coordinator/leadership/driver"},
 	{

@@ -11,7 +11,7 @@ import (
 // newExporter returns the producer of backups.
 func (n *Node) newExporter() *export.Exporter {
 	return export.New(export.Options{
-		Self: n.cfg.Name, Snapshots: n.coordinator.Snapshots, Peers: &n.mesh.Peers,
+		Self: n.cfg.Name, Snapshots: n.coordinator.Snapshots, Peers: &n.mesh.Peers, Locks: n.dbLocks,
 		Cluster: n.clusterID, Functions: n.functionLibraries,
 		Users: func() []byte {
 			users, _ := n.users.Users()

@@ -28,6 +28,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/activeexpiry"
 	"github.com/dynaring/dynaring/coordinator/backup"
 	"github.com/dynaring/dynaring/coordinator/backup/export"
+	"github.com/dynaring/dynaring/coordinator/dblock"
 	"github.com/dynaring/dynaring/coordinator/eviction"
 	"github.com/dynaring/dynaring/coordinator/eviction/access"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
@@ -72,6 +73,7 @@ type Node struct {
 	mesh        mesh.Mesh
 	feed        *changefeed.Feed
 	coordinator *coordinator.Coordinator
+	dbLocks     *dblock.Table
 	workers     *background.Workers
 	sites       *sites.Sites
 	access      *access.Tracker

@@ -55,6 +55,7 @@ func (n *Node) runParts(ctx context.Context) (err error) {
 	s.start("active expiry", n.onceReady(n.expiry.Run))
 	s.start("access tracking", n.access.Run)
 	s.start("eviction", n.onceReady(n.evictor.Run))
+	s.start("flush recovery", n.onceReady(func(ctx context.Context) error { return n.dbLocks.Run(ctx, n.resp.FinishFlush) }))
 	s.start("resp", n.serveRESP)
 	s.start("backups", n.runBackups)
 	s.start("sentinel", n.serveSentinel) // stops first, so that drained clients are sent elsewhere

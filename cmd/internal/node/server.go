@@ -51,7 +51,7 @@ func (n *Node) newServer() (*resp.Server, error) {
 // serverOptions returns the options of a RESP server, except those that decide which clients may do what.
 func (n *Node) serverOptions() resp.Options {
 	return resp.Options{
-		Backend: n.coordinator, Cluster: cluster{n}, Feed: n.feed, Commands: n.admin.Commands(),
+		Backend: n.coordinator, Cluster: cluster{n}, Feed: n.feed, DatabaseLocks: n.dbLocks, Commands: n.admin.Commands(),
 		MaxClients: n.maxClients, MaxKey: int(n.cfg.MaxKey), Databases: n.cfg.Databases, ScriptMemory: config.ScriptMemory(n.cfg.CacheBytes),
 		OnDisk: n.cfg.Durability != storage.Interval.String(), AllOnDisk: n.cfg.Durability == storage.Always.String(),
 		RequestMemory: budget.Limit(n.cfg.RequestMemory),

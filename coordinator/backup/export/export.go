@@ -12,6 +12,8 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/backup/snapshot"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/dblock"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
@@ -22,6 +24,8 @@ type Options struct {
 	Self      string
 	Snapshots *snapshot.Service
 	Peers     peer.Caller
+	// Locks keep a snapshot from showing a part of a flush; nil: there are none.
+	Locks *dblock.Table
 
 	// Cluster returns the cluster's id, as operators see it.
 	Cluster func() string
@@ -82,12 +86,8 @@ func (e *Exporter) ExportOnly(ctx context.Context, w io.Writer, contents Content
 		err := e.beginFile(counted, rdbfile.Header{Time: now}, contents, e.readDefinitions()).Close()
 		return Summary{Time: now, Bytes: counted.n}, err
 	}
-	take := e.opts.Snapshots.Take
-	if contents.Partial {
-		take = e.opts.Snapshots.TakePartial
-	}
 	var defined definitions
-	snap, err := take(ctx, func() { defined = e.readDefinitions() })
+	snap, err := e.takeSnapshot(ctx, contents.Partial, func() { defined = e.readDefinitions() })
 	if err != nil {
 		return Summary{}, asFault(err, "TRYAGAIN")
 	}
@@ -193,4 +193,17 @@ func (c *countingWriter) Write(p []byte) (n int, err error) {
 	n, c.err = c.w.Write(p)
 	c.n += int64(n)
 	return n, c.err
+}
+
+// takeSnapshot takes a snapshot while no flush runs.
+func (e *Exporter) takeSnapshot(ctx context.Context, partial bool, atMoment func()) (*snapshot.Snapshot, error) {
+	if partial { // it saves what is left, also of a cluster that cannot finish a flush
+		return e.opts.Snapshots.TakePartial(ctx, atMoment)
+	}
+	share := dblock.Share{Table: e.opts.Locks}
+	defer share.Release()
+	if err := share.Use(ctx, dblock.SetOf(wire.AllDBs)); err != nil {
+		return nil, err
+	}
+	return e.opts.Snapshots.Take(ctx, atMoment)
 }
