@@ -83,6 +83,9 @@ func (k *WorkKey) Writes() []version.Mergeable {
 	return k.deltas
 }
 
+// End is [version.Cell.End] of the key as the workspace has left it.
+func (k *WorkKey) End() int64 { return k.latest.End() }
+
 // IsWritten reports whether the key has writes.
 func (k *WorkKey) IsWritten() bool { return len(k.deltas) > 0 }
 

@@ -1,6 +1,9 @@
 package command
 
-import "math"
+import (
+	"math"
+	"time"
+)
 
 // Expiry is the expiry argument of a command. A relative one counts from the time at which the command runs, so a
 // command that waits keeps its whole TTL. The zero Expiry is none.
@@ -17,6 +20,9 @@ func ExpiryIn(millis int64) Expiry { return Expiry{millis: millis, relative: tru
 
 // IsZero reports whether there is no expiry.
 func (e Expiry) IsZero() bool { return e == Expiry{} }
+
+// IsWithin reports whether the expiry is a TTL of at most d.
+func (e Expiry) IsWithin(d time.Duration) bool { return e.relative && e.millis <= d.Milliseconds() }
 
 // At returns the expiry in Unix ms for a command that runs at the time now; 0 if there is none. [Call.CheckExpiry] rules out
 // an overflow.

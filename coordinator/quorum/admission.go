@@ -73,6 +73,21 @@ func (s claims) admit(ctx context.Context, d *route.Driver, given route.Limits) 
 	}
 }
 
+// areQuiet reports whether other nodes get copies, and none of them has acknowledged one lately. They may all have paused.
+func (s claims) areQuiet() (quiet bool) {
+	now := time.Now()
+	for i := range s {
+		if s[i].node == "" {
+			continue
+		}
+		if s[i].flow.Progressing(now) {
+			return false
+		}
+		quiet = true
+	}
+	return quiet
+}
+
 // releaseAll releases the claims of a batch that sends nothing.
 func (s claims) releaseAll() {
 	for i := range s {

@@ -183,10 +183,10 @@ func (f *Window) progressedWithin(now time.Time, idle time.Duration) bool {
 // queueDelayFade is after how many answers Window.queueDelay has decayed by about two thirds.
 const queueDelayFade = 64
 
-// progressing reports whether a node that has yet to acknowledge a write is merely busy. The
+// Progressing reports whether a node that has yet to acknowledge a write is merely busy. The
 // longer its queueing delay, as on a loaded machine, the longer it may go without completing
 // anything.
-func (f *Window) progressing(now time.Time) bool {
+func (f *Window) Progressing(now time.Time) bool {
 	return f.progressedWithin(now, wire.BusyDisk+2*time.Duration(f.queueDelay.Load()))
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file is the time by which the keys of a transaction expire, and from which its TTLs count. The coordinator and each leader
@@ -16,6 +17,10 @@ const (
 	maxTimeSpread = 20 * time.Millisecond
 	// slowLockMemory is for how long a node expects more such waits.
 	slowLockMemory = time.Second
+	// slowValidation is how long a validation takes only if some nodes have paused, or the transaction is large.
+	slowValidation = 250 * time.Millisecond
+	// maxTTLLoss is the part of a TTL that such a validation may use up, as a divisor.
+	maxTTLLoss = 10
 )
 
 // Now returns the transaction's time in Unix ms. The caller holds the locks.
@@ -49,6 +54,27 @@ func (t *twoPhase) thawLeaders(leaders []*leader) {
 
 // Thaw implements [TwoPhase].
 func (g *Guest) Thaw() { g.req.Lock.ThawTime() }
+
+// firstExpiry returns when the first key that the workspace has written expires, in Unix ms.
+func (w *workspace) firstExpiry() int64 {
+	first := int64(version.Forever)
+	for _, k := range w.Keys {
+		if end := k.End(); k.IsWritten() && end > w.Now {
+			first = min(first, end)
+		}
+	}
+	return first
+}
+
+// rerunsForTTL reports whether a script has to run again, because its validation has used up much of a TTL that it has set.
+// It does so only once: the next validation may be slow too.
+func (t *Txn) rerunsForTTL(took time.Duration, firstExpiry int64) bool {
+	if took < slowValidation || t.failures.lostTTL || firstExpiry-t.Now() > maxTTLLoss*took.Milliseconds() {
+		return false
+	}
+	t.failures.lostTTL = true
+	return true
+}
 
 // lockInOrder waits for the leaders one after the other. As a rule each runs its commands as soon as it has granted its locks, which
 // saves a round trip. But their time would be outdated after a long wait for a later leader, so then all locks come first.

@@ -100,3 +100,23 @@ func TestStringExpiresEverywhereAtOnce(t *testing.T) {
 		}
 	})
 }
+
+// A write that finds the other owners paused begins its TTL when they go on.
+func TestPausedOwnersCostNoTTL(t *testing.T) {
+	inSite(t, 3, nil, func(s *siteRun) {
+		key := s.ledBy("eu1", 1)[0]
+		for _, write := range []string{"SETEX # 1 v", "SET # v NX EX 1", "EVAL redis.call('setex',KEYS[1],1,'v') 1 #"} {
+			s.do("eu1", "DEL "+key)
+			time.Sleep(3 * time.Second) // until the leader no longer counts on the others
+			s.mustFault(t, "freeze eu2", "freeze eu3")
+			reply := s.inBackground("eu1", strings.ReplaceAll(write, "#", key))
+			time.Sleep(1300 * time.Millisecond)
+			s.mustFault(t, "thaw eu2", "thaw eu3")
+			var left int
+			got, ttl := <-reply, s.do("eu1", "PTTL "+key)
+			if _, err := fmt.Sscanf(ttl, "(integer) %d", &left); err != nil || left < 900 {
+				t.Errorf("%s answers %s, and PTTL %s", write, got, ttl)
+			}
+		}
+	})
+}
