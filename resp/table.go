@@ -145,7 +145,7 @@ func transactionCommands() []dispatch.Command {
 				Name: "exec", Group: "transactions", Since: "1.2.0", Arity: 1,
 				Flags:   "noscript loading stale skip_slowlog",
 				Summary: "Run the queued commands atomically", Cost: spec.Script,
-				Differs: "MIGRATE or a change of functions divides the transaction into parts that are each atomic",
+				Differs: "refused if MIGRATE or a change of functions comes with other commands or WATCH",
 			},
 			Run: onBatch(execMulti), NeverQueued: true,
 		},
