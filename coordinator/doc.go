@@ -39,6 +39,7 @@
 //	units.go       keeping MSET, DEL and MGET on one slot atomic in such a batch
 //	snapshot.go    the same for reads such as SINTER
 //	moment.go      the same for reads across slots
+//	read_order.go  keeping the order of reads that run side by side
 //	retry.go       running commands again that were refused before they started
 //	second_site.go pops and scripts that wait for a second site
 //	deferral.go    bounding the memory of a batch, also for external.go

@@ -14,7 +14,8 @@
 //	maxdata.go      admission control for max-data; key_usage.go records the uses of keys
 //	transaction.go  runs the commands of a MULTI or a script in a transaction; scripts.go runs
 //	                scripts that may share one
-//	chain.go        holds transactions back until the batch ends; join.go runs a long chain as one
+//	chain.go        holds transactions back until the batch ends; join.go runs a long chain as one,
+//	                within the limits of join_budget.go; join_reads.go and join_messages.go keep its order
 //	delegation.go   has another node run them while this one is ejected, through package delegate
 //	multikey.go     commands that treat several keys together, such as RENAME and SUNION
 //	merge.go        merges the replies for the keys of MGET, DEL and their like

@@ -20,7 +20,8 @@ func TestAllocationsOfAWrite(t *testing.T) {
 		t.Skip("the race detector has pools drop what they are given")
 	}
 	const clients, pipelines, depth, keys = 8, 60, 16, 2000
-	c, value := startCluster(t, 3), strings.Repeat("v", 100)
+	c := startCluster(t, 3, "--pipeline-order", "slot") // so that the writes take the single-key path
+	value := strings.Repeat("v", 100)
 	client := c.n(1).rdb()
 	allocated := func() (objects, bytes float64) {
 		for _, s := range c.nodes {

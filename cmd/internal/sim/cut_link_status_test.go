@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 )
@@ -99,7 +100,8 @@ func TestFailingNodeIsNoCutLink(t *testing.T) {
 
 // INFO, which has the values of the metrics, shows a relay beside a cut link, and a takeover beside a frozen node.
 func TestLeadershipMetrics(t *testing.T) {
-	inSite(t, 3, nil, func(s *siteRun) {
+	unjoined := func(cfg *config.Config) { cfg.PipelineOrder = config.OrderSlot } // a joined SET is never unordered
+	inSite(t, 3, unjoined, func(s *siteRun) {
 		fields := []string{"leader_takeovers", "revoked_terms", "unordered_commands", "relayed_links"}
 		read := func() []int {
 			sums := make([]int, len(fields))
