@@ -43,13 +43,13 @@
 //	retry.go       running commands again that were refused before they started
 //	second_site.go pops and scripts that wait for a second site
 //	deferral.go    bounding the memory of a batch, also for external.go
-//	steps.go       removing a long range in several writes
+//	steps.go       removing a long range in several writes, and finishing what another node has begun
 //	execute.go     running the commands that other nodes forward
 //	ask.go         running commands for other commands
 //	transact.go    the way into package txn
 //	flush*.go      FLUSHDB and FLUSHALL; share.go has other commands wait for them
 //	multikey.go    RENAME, SMOVE and the like, composed of single-key commands
-//	pagedcopy.go   RENAME, COPY and MOVE of a key that no request has the memory for
+//	pagedcopy.go   RENAME, COPY and MOVE of a key that no request has the memory for; postponed_copy.go has them in a transaction
 //	waiter.go      a blocked client; wait_turn.go keeps its place in the order, wait_probe.go avoids
 //	               work for idle ones
 //

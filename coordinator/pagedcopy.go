@@ -1,109 +1,238 @@
 package coordinator
 
 import (
+	"context"
 	"errors"
+	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/replica/budget"
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file drives a [command.PagedCopy]. The copy is right without any lock, because its steps validate
-// their keys. It locks the slots only so that it also ends while clients write to the source.
-
-// maxCopyTries bounds how often a paged copy starts, and how often it sends one step.
-const maxCopyTries = 3
+// This file drives a [command.PagedCopy].
 
 const (
-	errCopyChanged = command.Fault("TRYAGAIN a very large key changes again and again while it is copied, as by writes in another site: stop these writes first")
-	errCopyBegun   = command.Fault("UNCERTAIN the copy of a very large key has failed, and the destination's old value may be gone: ")
+	errCopyGivenUp = command.Fault("UNCERTAIN the copy of a very large key was given up, and the destination's old value may be gone: ")
+	errHalfArrived = command.Fault("TRYAGAIN only one key of a very large copy has its intent here: the other's may still be on its way")
 )
 
-var errNoPages = errors.New("the source is a string")
+var errNoPages = errors.New("the source is a string, or small")
 
-// pagedCopy is one command's tries to copy a key.
+// isTooLarge reports whether a request was refused for its size.
+func isTooLarge(err error) bool { return err == txn.ErrTooLarge || budget.IsRefusal(err) }
+
+// copyInPages runs a command with CopiesKey that has been refused for its size.
+func (m *multiKey) copyInPages() (reply command.Reply, err error) {
+	var c *pagedCopy
+	err = m.p.Transact(m.ctx, txn.Options{}, func(*txn.Txn) (err error) {
+		if reply, c, err = m.planCopy(0); c != nil {
+			err = c.begin(m.ctx, m.p, true)
+		}
+		return err
+	})
+	switch {
+	case err == errNoPages: // a string may have replaced the collection since
+		return m.run()
+	case err != nil || c == nil:
+		return reply, err
+	}
+	return reply, c.finishForClient(m.ctx)
+}
+
+// planCopy reads the keys in the running transaction, and returns the command's reply. The copy is nil if the command changes
+// nothing. It fails with errNoPages unless the source is a collection of at least minSize bytes.
+func (m *multiKey) planCopy(minSize int) (reply command.Reply, _ *pagedCopy, err error) {
+	plan, err := m.plan()
+	if err != nil {
+		return reply, nil, err
+	}
+	c := &pagedCopy{PagedCopy: plan.Paged(), p: m.p.sibling()}
+	summaries, err := m.Ask(c.Summaries()...)
+	if err != nil {
+		return reply, nil, err
+	}
+	reply, copies, err := c.Plan(summaries)
+	if err != nil || !copies {
+		return reply, nil, err
+	}
+	switch err := m.p.inspectCopy(m.ctx, c.PagedCopy); {
+	case err != nil:
+		return reply, nil, err
+	case c.Source.Intent.IsPending() || c.Destination.Intent.IsPending(): // the source of another copy can be read
+		return reply, nil, command.ErrUnfinished
+	case !c.HasPages() || c.Source.Size < int64(minSize):
+		return reply, nil, errNoPages
+	}
+	return reply, c, nil
+}
+
+// begin gives both keys their intents, in the transaction that p is running. isAlone is as in [command.PagedCopy.Begin].
+func (c *pagedCopy) begin(ctx context.Context, p *Pipeline, isAlone bool) error {
+	err := p.Env.RequireUpgraded(peer.VersionIntents, "renaming or copying a key beyond --request-memory")
+	if err == nil {
+		var writes []command.Request
+		c.id, writes = c.Begin(isAlone)
+		c.hasEffect = !isAlone
+		_, err = p.Ask(ctx, writes...)
+	}
+	return err
+}
+
+func (p *Pipeline) inspectCopy(ctx context.Context, c *command.PagedCopy) error {
+	replies, err := p.Ask(ctx, c.Inspections()...)
+	if err == nil {
+		c.Inspected(replies)
+	}
+	return err
+}
+
+// takeOverCopy finishes the copy with an intent. If only one key has that, the other's write is late, or lost. So the
+// intent ends only once it is old.
+func (p *Pipeline) takeOverCopy(ctx context.Context, i *version.Intent) error {
+	pages, err := p.Env.ResumeCopy(i)
+	if err != nil {
+		return err
+	}
+	c := &pagedCopy{PagedCopy: pages, p: p, id: i.ID}
+	switch err := c.finish(ctx); {
+	case err != nil || !c.isCopying(&c.Source) && !c.isCopying(&c.Destination):
+		return err
+	case p.Env.Now().Sub(command.BeginOf(i)) < remotePatience:
+		return errHalfArrived
+	}
+	return c.commit(ctx, c.Cancel(c.id, false, true))
+}
+
+// pagedCopy is a copy that has begun.
 type pagedCopy struct {
-	*multiKey
-	steps    *Pipeline // runs beside the transaction that holds the locks
-	reply    command.Reply
-	replaced bool // the destination's old value may be gone
+	*command.PagedCopy
+	p  *Pipeline
+	id uint64 // of its intents
+	// givenUp is the error for which this node has cancelled the copy.
+	givenUp error
+	// hasEffect says that the client's command has changed something even if the copy is cancelled.
+	hasEffect bool
 }
 
-// copyInPages runs a command with CopiesKey that has been refused for its memory.
-func (m *multiKey) copyInPages() (_ command.Reply, err error) {
-	c := pagedCopy{multiKey: m, steps: m.p.sibling()}
-	err = command.ErrChanged
-	for tries := 0; err == command.ErrChanged && tries < maxCopyTries; tries++ {
-		err = m.p.Transact(m.ctx, txn.Options{}, c.try)
+// finishForClient finishes the copy, and returns the error for its client.
+func (c *pagedCopy) finishForClient(ctx context.Context) error {
+	switch err := c.finish(ctx); {
+	case err != nil:
+		return errLeftToLeader + command.Fault(c.p.fault(err))
+	case c.givenUp != nil && c.hasEffect:
+		return errCopyGivenUp + command.Fault(c.p.fault(c.givenUp))
+	case c.givenUp != nil:
+		return c.givenUp
+	case c.Destination.Intent.ID != c.id || c.Destination.Intent.IsPending() || c.Destination.Intent.Count == command.FailedCount:
+		return errEndedEarly
 	}
-	switch err {
-	case command.ErrChanged:
-		err = errCopyChanged
-	case errNoPages: // a string may have replaced the collection since
-		c.reply, err = m.run()
-	}
-	if c.replaced && !txn.MayHaveCommitted(err) {
-		err = errCopyBegun + command.Fault(m.p.fault(err))
-	}
-	return c.reply, err
+	return nil
 }
 
-func (c *pagedCopy) try(t *txn.Txn) error {
-	plan, err := c.p.Env.PlanCrossSlot(c.cmd, c.Request)
-	if err != nil {
-		return err
+func (c *pagedCopy) isCopying(k *command.KeyState) bool {
+	return k.Intent.ID == c.id && command.IsCopy(&k.Intent)
+}
+
+// finish advances the copy for as long as both keys have its intent, and then drains what it has left to drain.
+func (c *pagedCopy) finish(ctx context.Context) error {
+	for failures := 0; ; {
+		err := c.p.inspectCopy(ctx, c.PagedCopy)
+		if err == nil && !(c.isCopying(&c.Source) && c.isCopying(&c.Destination)) {
+			return c.drain(ctx)
+		}
+		before := c.Destination.Intent.Step
+		if err == nil {
+			err = c.advance(ctx)
+		}
+		if c.Destination.Intent.Step > before {
+			failures = 0
+		}
+		switch {
+		case err == nil:
+		case err == command.ErrChanged: // another node is at work too, or the source has changed
+			time.Sleep(route.PollInterval)
+		case !route.IsNodeFault(err), failures+1 == maxStepTries && c.p.Cluster.MayHaveFullDisk(): // the keys must not stay closed to DEL
+			if err = c.giveUp(ctx, err); err != nil {
+				return err
+			}
+		default:
+			if failures++; failures == maxStepTries {
+				return err
+			}
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
 	}
-	pages := plan.Paged()
-	if err := t.LockForCopy(pages.Slots()); err != nil {
-		return err
+}
+
+// advance copies the remaining pages, and ends the intents.
+func (c *pagedCopy) advance(ctx context.Context) error {
+	if !c.HasPages() {
+		return c.endWithoutPages(ctx)
 	}
-	states, err := c.step(pages.Reads(command.Watch)...) // first, so that they cover the summaries too
-	if err != nil {
-		return err
-	}
-	summaries, err := c.step(pages.Reads(command.Summary)...)
-	if err != nil {
-		return err
-	}
-	var copies bool
-	if c.reply, copies, err = pages.Plan(states, summaries); err != nil || !copies {
-		return err
-	}
-	if !pages.HasPages() {
-		return errNoPages
-	}
-	for !pages.Done {
-		if err := c.copyPage(pages); err != nil {
+	for !c.IsComplete() {
+		page, err := c.p.Ask(ctx, c.NextPage())
+		if err != nil {
 			return err
 		}
+		store, err := c.Store(&page[0])
+		if err != nil {
+			return err
+		}
+		intent, err := c.p.Ask(ctx, store)
+		if err != nil {
+			return err
+		}
+		c.Stored(&intent[0])
 	}
-	_, err = c.WriteAll(pages.Commit()...)
-	return err
+	return c.commit(ctx, c.Commit())
 }
 
-func (c *pagedCopy) copyPage(pages *command.PagedCopy) error {
-	page, err := c.step(pages.NextPage())
-	if err != nil {
+// endWithoutPages ends a copy whose source is no collection any more. One that has expired would have expired under its new
+// name too. A string comes from a SET that has not seen the intent, and then counts as the earlier command.
+func (c *pagedCopy) endWithoutPages(ctx context.Context) error {
+	if !c.Source.Exists {
+		return c.commit(ctx, c.Cancel(c.id, true, !c.Source.Expired))
+	}
+	return c.p.Transact(ctx, txn.Options{}, func(*txn.Txn) error {
+		cmd, req := c.Command()
+		_, err := c.p.Ask(ctx, c.Cancel(c.id, false, false)...)
+		if err == nil {
+			_, err = c.p.MultiKey(ctx, cmd, req)
+		}
 		return err
-	}
-	fill, err := pages.Fill(&page[0])
-	if len(fill) == 0 {
-		return err
-	}
-	c.replaced = c.replaced || pages.Replaces()
-	length, err := c.step(fill...)
-	if err == nil {
-		pages.Filled(&length[0])
-	}
-	return err
+	})
 }
 
-// step runs requests outside of the transaction. They are idempotent, so it repeats them after a timeout.
-func (c *pagedCopy) step(requests ...command.Request) (replies []command.Reply, err error) {
-	for range maxCopyTries {
-		if replies, err = c.steps.Ask(c.ctx, requests...); err == nil || !route.IsUnavailable(err) {
-			break
+// giveUp cancels a copy that cannot go on, and leaves the source whole.
+func (c *pagedCopy) giveUp(ctx context.Context, cause error) error {
+	if err := c.p.inspectCopy(ctx, c.PagedCopy); err != nil {
+		return err
+	}
+	isReplaced := c.Destination.Intent.Count > 0
+	c.givenUp, c.hasEffect = cause, c.hasEffect || isReplaced && c.Destination.Exists
+	return c.commit(ctx, c.Cancel(c.id, isReplaced, true))
+}
+
+// drain finishes the deletion of the keys that have too many counters for one write.
+func (c *pagedCopy) drain(ctx context.Context) (err error) {
+	for i, k := range []*command.KeyState{&c.Source, &c.Destination} {
+		if err == nil && k.Intent.ID == c.id && !command.IsCopy(&k.Intent) {
+			k.Intent, err = c.p.finishTrim(ctx, c.Keys()[i], k.Intent)
 		}
 	}
-	return replies, err
+	return err
+}
+
+// commit runs writes as one transaction, which fails if one of them does.
+func (c *pagedCopy) commit(ctx context.Context, writes []command.Request) error {
+	return c.p.Transact(ctx, txn.Options{}, func(*txn.Txn) error {
+		_, err := c.p.Ask(ctx, writes...)
+		return err
+	})
 }

@@ -3,11 +3,13 @@ package coordinator
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
@@ -113,13 +115,13 @@ func TestPagedCopyOfNothing(t *testing.T) {
 	})
 }
 
-// While a list is renamed in pages, readers see all of the copy or none, and no push to it is lost.
+// While a list is renamed in pages, readers see the old value or the new one, and no push to it is lost.
 func TestPagedCopyBesideClients(t *testing.T) {
 	t.Parallel()
 	for _, to := range []string{"{t}to", "to"} {
 		bubbleWithMemory(t, 3, copyMemory, func(rig *rig) {
 			r, do := rig.reader(), rig.client()
-			r.answers(r.owner, backlog("list", copyElements)...)
+			r.answers(r.owner, append(backlog("list", copyElements), "RPUSH "+to+" old")...)
 			rig.setFate(func(string, string, uint8) fate { return fate{delay: 40 * time.Millisecond} })
 			var renamed atomic.Bool
 			var pushed, looked atomic.Int32
@@ -133,7 +135,7 @@ func TestPagedCopyBesideClients(t *testing.T) {
 				for !renamed.Load() {
 					if n.name == "n1" {
 						var length int
-						if _, _ = fmt.Sscanf(do(n, "LLEN "+to), ":%d", &length); length > 0 && length < 2*copyElements {
+						if _, _ = fmt.Sscanf(do(n, "LLEN "+to), ":%d", &length); length != 1 && length < 2*copyElements {
 							t.Errorf("a reader sees %d elements", length)
 						}
 						looked.Add(1)
@@ -146,15 +148,15 @@ func TestPagedCopyBesideClients(t *testing.T) {
 			})
 			var left, moved int32
 			_, _ = fmt.Sscanf(do(r.owner, "LLEN {t}K")+do(r.owner, "LLEN "+to), ":%d:%d", &left, &moved)
-			if left+moved != 2*copyElements+pushed.Load() || moved <= 2*copyElements || looked.Load() < 50 {
+			if left+moved != 2*copyElements+pushed.Load() || moved <= 2*copyElements || looked.Load() < 5 {
 				t.Errorf("%d pushes, %d reads: %d elements have moved, and %d are left", pushed.Load(), looked.Load(), moved, left)
 			}
 		})
 	}
 }
 
-// Locks do not keep out a SET that runs at another owner, as at W = 1, nor the writes of another site. Whenever such a write comes, a
-// RENAME in pages does not delete it unseen.
+// An intent does not keep out a SET at an owner that lacks it, as at W = 1, nor the writes of another site. Whenever such a write
+// comes, a RENAME in pages does not delete it unseen.
 func TestPagedCopyOfWhatChanges(t *testing.T) {
 	t.Parallel()
 	copied := 0
@@ -162,9 +164,12 @@ func TestPagedCopyOfWhatChanges(t *testing.T) {
 		bubbleWithMemory(t, 3, copyMemory, func(rig *rig) {
 			r, do := rig.reader(), rig.client()
 			r.answers(r.owner, backlog("list", copyElements/3)...)
-			rig.setFate(func(string, string, uint8) fate { return fate{delay: 10 * time.Millisecond} })
+			unaware := rig.follower("{t}")
+			rig.setFate(func(_, to string, kind uint8) fate {
+				return fate{delay: 10 * time.Millisecond, loseRequest: to == unaware.name && kind == peer.KindApply}
+			})
 			time.AfterFunc(after, func() {
-				p := rig.planRounds(rig.follower("{t}"), 1, "SET {t}K new")
+				p := rig.planRounds(unaware, 1, "SET {t}K new")
 				p.W = 1
 				p.Run(context.Background())
 			})
@@ -185,42 +190,56 @@ func TestPagedCopyOfWhatChanges(t *testing.T) {
 	}
 }
 
-// Wherever a paged RENAME is cut off, the list is whole under one of its names, no part of it shows under
-// the other, and the next try succeeds.
+// interrupt runs a command at n2, whose links fail after so many messages. Another node then finishes what it has begun on some keys.
+func (r *rig) interrupt(messages int32, command func(*node) string, keys ...string) (reply string) {
+	var sent atomic.Int32
+	r.setFate(func(from, to string, _ uint8) fate {
+		return fate{loseRequest: sent.Add(1) > messages && (from == "n2" || to == "n2"), twice: true}
+	})
+	reply = command(r.nodes["n2"])
+	r.calm()
+	time.Sleep(10 * time.Second)
+	r.converge(keys...)
+	if err := r.reader().plan(r.nodes["n3"], proto.RESP2).Finish(context.Background(), key(keys[0])); err != nil {
+		r.t.Errorf("after %d messages: %v", messages, err)
+	}
+	return reply
+}
+
+// Wherever a paged RENAME is cut off, both keys are as they were, or it is finished, whichever key that begins with.
 func TestPagedCopyIsCutOff(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
-	failed := 0
+	finished, keys := 0, []string{"{t}K", "to"}
 	for messages := int32(3); messages < 500; messages += 1 + messages/2 {
 		bubbleWithMemory(t, 3, copyMemory, func(rig *rig) {
 			r, do := rig.reader(), rig.client()
 			r.answers(r.owner, append(backlog("list", copyElements/2), "RPUSH to old")...)
-			var sent atomic.Int32
-			rig.setFate(func(from, to string, _ uint8) fate {
-				return fate{loseRequest: sent.Add(1) > messages && (from == "n2" || to == "n2"), twice: true}
-			})
-			reply := do(rig.nodes["n2"], "RENAME {t}K to")
-			rig.calm()
-			time.Sleep(10 * time.Second)
-			rig.converge("{t}K", "to")
+			slices.Reverse(keys)
+			reply := rig.interrupt(messages, func(n *node) string { return do(n, "RENAME {t}K to") }, keys...)
 			switch lengths := do(r.owner, "LLEN {t}K") + do(r.owner, "LLEN to"); {
+			case lengths == ":0:1500" && strings.Contains(reply, "the cluster will finish it"):
+				finished++
 			case lengths == ":0:1500" && (reply == "+OK" || strings.HasPrefix(reply, "UNCERTAIN")):
-				return
-			case lengths == ":1500:1" && reply != "+OK":
-			case lengths == ":1500:0" && strings.HasPrefix(reply, "UNCERTAIN"):
-				failed++
-				if got := do(r.owner, "RPUSH to new"); got != ":1" {
-					t.Errorf("after %d messages, a push finds the length %s", messages, got)
-				}
-			default:
-				t.Fatalf("after %d messages the lengths are %s, and the reply was %s", messages, lengths, reply)
-			}
-			if got := do(r.owner, "RENAME {t}K to") + do(r.owner, "LLEN to"); got != "+OK:1500" {
-				t.Errorf("after %d messages, the next try: %s", messages, got)
+			case lengths != ":1500:1" || reply == "+OK":
+				t.Errorf("after %d messages the lengths are %s, and the reply was %s", messages, lengths, reply)
 			}
 		})
 	}
-	if failed == 0 {
-		t.Error("no copy was cut off midway")
+	if finished < 2 {
+		t.Errorf("only %d copies were cut off midway", finished)
 	}
+}
+
+// A source that expires during its copy takes the destination along, as it would have under its new name.
+func TestPagedCopyOfWhatExpires(t *testing.T) {
+	t.Parallel()
+	bubbleWithMemory(t, 3, copyMemory, func(rig *rig) {
+		r, do := rig.reader(), rig.client()
+		r.answers(r.owner, append(backlog("list", copyElements), "SET to old", "PEXPIRE {t}K 3000")...)
+		rig.setFate(func(string, string, uint8) fate { return fate{delay: 40 * time.Millisecond} })
+		if got := do(r.owner, "RENAME {t}K to") + do(r.owner, "EXISTS to") + do(r.owner, "EXISTS {t}K"); got != "+OK:0:0" {
+			t.Error(got)
+		}
+	})
 }

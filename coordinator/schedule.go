@@ -131,7 +131,7 @@ func (p *Pipeline) ClientOrder() plan.Order {
 
 // isRefusal reports whether a call has not run, and its origin may try it again.
 func isRefusal(err error) bool {
-	return err != nil && (err == txn.ErrCopying || isSentAgain(err) || route.NotStarted(err))
+	return err != nil && (txn.WaitsForLargeKey(err) || isSentAgain(err) || route.NotStarted(err))
 }
 
 // holdBackSlots keeps calls from overtaking one on their slot that a wave has put off. After a forwarded call that was

@@ -2,18 +2,73 @@ package coordinator
 
 import (
 	"context"
+	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
-const errPartlyRemoved = command.Fault("UNCERTAIN only a part of the range is known to be removed: it is removed in steps, and one has failed with: ")
+// This file runs the steps of commands that have an intent (command/intent.go). The client's node does that, and the
+// slot's leader takes over if the intent stops advancing.
+
+const (
+	// maxStepTries bounds how often a step is sent.
+	maxStepTries = 3
+	// intentPatience is how long an intent has to stand still before it is taken over.
+	intentPatience = txn.LockLease
+	// remotePatience is the same for an intent of another site, whose steps may only be late.
+	remotePatience = time.Minute
+)
+
+const (
+	errPartlyRemoved = command.Fault("UNCERTAIN only a part of the range is known to be removed: it is removed in steps, and one has failed with: ")
+	errLeftToLeader  = command.Fault("UNCERTAIN the command on a very large key has begun, and the cluster will finish it: this node has failed with: ")
+	errEndedEarly    = command.Fault("UNCERTAIN the command on a very large key has begun, but the key was flushed or changed in the meantime")
+)
 
 // runInSteps runs a range removal that is too large for one write (command/step.go).
-func (p *Pipeline) runInSteps(ctx context.Context, c *command.Call) (sum command.Reply, err error) {
+func (p *Pipeline) runInSteps(ctx context.Context, c *command.Call) (command.Reply, error) {
 	steps := p.sibling()
+	if !p.Env.MayStore(peer.VersionIntents) {
+		return steps.runWithoutIntent(ctx, c)
+	}
+	replies, err := steps.Ask(ctx, c.BeginTrim())
+	if err != nil {
+		return command.Reply{}, err
+	}
+	reply, first := command.ParseTrimmed(&replies[0])
+	switch last, err := steps.finishTrim(ctx, c.Key, first); {
+	case err != nil:
+		return command.Reply{}, errLeftToLeader + command.Fault(p.fault(err))
+	case last.ID != first.ID || last.Count == command.FailedCount:
+		return command.Reply{}, errEndedEarly
+	default:
+		return command.ReplyOfTrim(reply, &last), nil
+	}
+}
+
+// finishTrim runs the remaining steps of a removal, and returns the key's intent after them.
+func (p *Pipeline) finishTrim(ctx context.Context, k wire.Key, i version.Intent) (version.Intent, error) {
+	for id := i.ID; i.ID == id && i.IsPending(); {
+		replies, err := p.askAgain(ctx, command.TrimRequest(k, &i))
+		if err != nil {
+			return i, err
+		}
+		_, i = command.ParseTrimmed(&replies[0])
+	}
+	return i, nil
+}
+
+// runWithoutIntent runs a removal beside a node of 0.14.0. Other clients see its steps.
+func (p *Pipeline) runWithoutIntent(ctx context.Context, c *command.Call) (sum command.Reply, err error) {
 	for rest := c.Args; rest != nil; {
-		replies, err := steps.Ask(ctx, c.StepRequest(rest))
+		replies, err := p.Ask(ctx, c.StepRequest(rest))
 		if err != nil && !sum.IsNull() {
 			err = errPartlyRemoved + command.Fault(p.fault(err))
 		}
@@ -23,6 +78,69 @@ func (p *Pipeline) runInSteps(ctx context.Context, c *command.Call) (sum command
 		sum, rest = command.AddStep(&sum, &replies[0])
 	}
 	return sum, nil
+}
+
+// Finish returns once a key has no pending intent. If the intent stands still, Finish runs the rest of its command.
+// It may be called concurrently.
+func (p *Pipeline) Finish(ctx context.Context, k wire.Key) error {
+	steps := p.sibling()
+	i, err := steps.awaitStandstill(ctx, k)
+	switch {
+	case err != nil || !i.IsPending():
+	case command.IsCopy(&i):
+		err = steps.takeOverCopy(ctx, &i)
+	default:
+		_, err = steps.finishTrim(ctx, k, i)
+	}
+	return err
+}
+
+// awaitStandstill returns the intent of a key once it is done, or has not advanced for too long.
+func (p *Pipeline) awaitStandstill(ctx context.Context, k wire.Key) (version.Intent, error) {
+	var last version.Intent
+	for since := time.Now(); ; {
+		i, progress, err := p.progressOf(ctx, k)
+		if progress.Compare(&last) != 0 {
+			last, since = progress, time.Now()
+		}
+		patience := intentPatience
+		if i.Site != p.Env.SiteName() {
+			patience = remotePatience
+		}
+		if err != nil || !i.IsPending() || time.Since(since) >= patience {
+			return i, err
+		}
+		if err := wakeup.Sleep(ctx, intentPatience/4); err != nil {
+			return i, err
+		}
+	}
+}
+
+// progressOf returns the intent of a key, and the one that advances with its command: for a copy, that of the destination.
+func (p *Pipeline) progressOf(ctx context.Context, k wire.Key) (own, progress version.Intent, _ error) {
+	replies, err := p.askAgain(ctx, command.InspectRequest(k))
+	if err != nil {
+		return own, progress, err
+	}
+	if own = command.ParseKeyState(&replies[0]).Intent; !command.IsCopy(&own) {
+		return own, own, nil
+	}
+	pages, err := p.Env.ResumeCopy(&own)
+	if err != nil {
+		return own, progress, err
+	}
+	err = p.inspectCopy(ctx, pages)
+	return own, pages.Destination.Intent, err
+}
+
+// askAgain is Ask for requests that may run twice, so it repeats them after a timeout.
+func (p *Pipeline) askAgain(ctx context.Context, requests ...command.Request) (replies []command.Reply, err error) {
+	for range maxStepTries {
+		if replies, err = p.Ask(ctx, requests...); err == nil || !route.IsUnavailable(err) {
+			break
+		}
+	}
+	return replies, err
 }
 
 // sibling returns another Pipeline of the same client, whose commands are part of no transaction.

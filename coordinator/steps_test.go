@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
 
@@ -190,29 +189,32 @@ func TestBacklogIsRead(t *testing.T) {
 	})
 }
 
-// A removal that fails after its first step does not claim that nothing was stored.
-func TestFailedStepIsUncertain(t *testing.T) {
+// Wherever a removal in steps is cut off, it has removed nothing, or another node finishes it. Its steps count from the
+// left, and come twice, so one too many would show.
+func TestStepsAreCutOff(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
-	bubbleWithMemory(t, 3, 160<<10, func(rig *rig) {
-		r := rig.reader()
-		rig.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindLeaves} }) // so each step reads a quorum
-		r.answers(r.owner, backlog("zset", 2000)...)
-		time.Sleep(time.Second)
-		applied := 0
-		rig.setFate(func(_, _ string, kind uint8) fate {
-			if kind == peer.KindApply {
-				applied++
+	finished := 0
+	for messages := int32(0); messages < 200; messages += 1 + messages/2 {
+		bubbleWithMemory(t, 3, 160<<10, func(rig *rig) {
+			r, do := rig.reader(), rig.client()
+			r.answers(r.owner, backlog("list", 600)...)
+			reply := rig.interrupt(messages, func(n *node) string {
+				p := r.plan(n, proto.RESP2, "LTRIM {t}K 1000 -1")
+				for p.RunBounded(context.Background()); p.HasDeferred(); {
+					p.Resume(context.Background())
+				}
+				return fmt.Sprint(p.Calls[0].Failed())
+			}, "{t}K")
+			switch length := do(r.owner, "LLEN {t}K"); {
+			case length == ":200" && strings.Contains(reply, "the cluster will finish it"):
+				finished++
+			case length != ":200" && (length != ":1200" || reply == "<nil>"):
+				t.Errorf("after %d messages the length is %s, and the error was %s", messages, length, reply)
 			}
-			if applied > 10 && kind == peer.KindRead || kind == peer.KindLeaves {
-				return fate{refuse: peer.ErrUnreachable}
-			}
-			return fate{}
 		})
-		p := r.plan(r.owner, proto.RESP2, "ZREMRANGEBYRANK {t}K 0 -2")
-		p.RunBounded(context.Background())
-		p.Resume(context.Background())
-		if err := p.Calls[0].Failed(); err == nil || !strings.HasPrefix(err.Error(), "UNCERTAIN only a part") {
-			t.Errorf("got %v", err)
-		}
-	})
+	}
+	if finished < 2 {
+		t.Errorf("only %d removals were cut off midway", finished)
+	}
 }

@@ -120,7 +120,7 @@ func (ig *ingester) decodeRows(p *wire.Rows) ([]incomingRow, error) {
 			return nil, fmt.Errorf("%w: a row that was handed over: %w", wire.ErrMalformed, err)
 		}
 		out[i] = incomingRow{SealedRow: s, Item: merkle.ItemOf(s.Row, cell), key: ig.r.cache.Key(s.Row), slot: slot}
-		out[i].needsLane = cell.FieldExpiries().Fields > 0 || ig.r.hasValueRows(cell) || collection.ShouldSplit(cell, ig.r.Knobs.SplitBytes)
+		out[i].needsLane = cell.FieldExpiries().Fields > 0 || cell.IsUnfinished() || ig.r.hasValueRows(cell) || collection.ShouldSplit(cell, ig.r.Knobs.SplitBytes)
 	}
 	return out, nil
 }

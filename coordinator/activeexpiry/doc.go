@@ -8,6 +8,9 @@
 // down. It removes only the versions that it has seen, so a concurrent write or renewal survives. The
 // removal of a hash's last fields leaves a tombstone.
 //
+// The same index has the keys with a pending intent. The leader watches each, and finishes its command if the node that
+// has begun it does not (finish.go).
+//
 // The package must never delete a row itself, or decide from the index that a field has expired. On a
-// node that has never had a field with an expiry, it does no work.
+// node that has never had a field with an expiry, or an intent, it does no work.
 package activeexpiry

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/expiring"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
@@ -50,6 +51,9 @@ type Options struct {
 	IsReadOnly func(db uint8) bool
 	// Ask runs commands and returns their replies. If it fails, some may have run all the same.
 	Ask func(context.Context, ...command.Request) ([]command.Reply, error)
+	// Finish returns once a key has no pending intent, and runs the rest of its command if nobody else does. It is
+	// called concurrently.
+	Finish func(context.Context, wire.Key) error
 	// Pace returns when background work of so many bytes may proceed, or ctx has ended.
 	Pace   func(ctx context.Context, bytes int) error
 	Now    func() time.Time // cluster time, which expiries are compared with
@@ -64,6 +68,7 @@ type Remover struct {
 	// readOnly has, by slot, the earliest expiry that was left to a database's home. Each refresh gives
 	// them back to the index, because the home may move here before it has removed the fields.
 	readOnly map[uint16]int64
+	finisher finisher
 }
 
 // New returns a Remover, which works while Run runs.
@@ -74,6 +79,7 @@ func (r *Remover) Removed() int64 { return r.removed.Load() }
 
 // Run removes fields as they expire, until ctx ends.
 func (r *Remover) Run(ctx context.Context) error {
+	defer r.finisher.running.Wait()
 	select {
 	case <-r.o.Index.Used():
 	case <-ctx.Done():
@@ -149,7 +155,7 @@ func (r *Remover) takeSlot(ctx context.Context, slot uint16, now int64, all *out
 // Only a full batch, the sign of a backlog, yields to clients. So events are on time while other
 // background work uses up the pacer's budget.
 func (r *Remover) runBatch(ctx context.Context) (more bool, err error) {
-	batch := slices.DeleteFunc(r.batch, r.leaveToHome)
+	batch := slices.DeleteFunc(r.batch, func(e expiring.Entry) bool { return r.leaveToHome(e) || r.startFinishing(ctx, e) })
 	if r.batch = r.batch[:0]; len(batch) == 0 {
 		return false, nil
 	}

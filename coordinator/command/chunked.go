@@ -213,7 +213,7 @@ func (c *Call) ReadSnapshot(s *collection.Snapshot, now int64, proto int) {
 	cell := s.CountedHead(now)
 	c.tx = Tx{Now: now, cell: cell, env: c.Env}
 	switch v := c.tx.Collection(c.Kind); {
-	case !cell.IsHead() || v.Len() == 0: // the command needs no fields
+	case !cell.IsHead() || v.Len() == 0 || c.MustWaitFor(cell): // the command needs no fields
 	case cell.VisibleCountUnknown(now): // the head's element count is not exact
 		cell, c.Err = s.Whole()
 	default:

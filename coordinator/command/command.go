@@ -77,7 +77,7 @@ type Command struct {
 	OneElementArity int
 	// Replaces names the key that a multi-key command overwrites. Only its head is loaded.
 	Replaces Target
-	// CopiesKey marks a command that copies all of a key, which may take long, or is a step of such a copy.
+	// CopiesKey marks a command that copies all of a key, which may take long, or is a [Fill].
 	CopiesKey bool
 	// CrossesDBs is set if the one key argument stands for two keys: one in the client's database,
 	// and one in Call.TargetDB.
@@ -131,6 +131,7 @@ type Command struct {
 	ReadsMonotonically bool // no later read may see less of the key
 	ChecksWatch        bool // its failure aborts the transaction
 	StoresCommitted    bool // it stores a write of a transaction that has committed
+	IgnoresIntent      bool // it also runs on a key with a pending intent (intent.go)
 	publishesNothing   bool // its write causes no keyspace event
 	takesAnyKey        bool // also one that is longer than the limit has since become
 	RemovesExpired     bool // its own event is the expiry of a hash's fields

@@ -57,6 +57,8 @@ type Env struct {
 	Evicted func()
 	// Side returns this node's side for the stream IDs that it generates in a slot: see package stream.
 	Side func(slot uint16) int
+	// Site returns the name of this node's site.
+	Site func() string
 	// OtherSitesWrite reports whether other sites may write a database too; nil: none does.
 	OtherSitesWrite func(db uint8) bool
 	// Take is [waitq.LeaderSide.Take].

@@ -19,11 +19,11 @@ const (
 var evictCommands = []Command{
 	{
 		Spec: spec.Spec{Name: Evict, Arity: 3}, Internal: true,
-		Class: RMW, NeedsBytes: NoBytes, Handler: evict, eventClass: eventEvicted,
+		Class: RMW, NeedsBytes: NoBytes, Handler: evict, eventClass: eventEvicted, IgnoresIntent: true,
 	},
 	{
 		Spec: spec.Spec{Name: EvictStrictly, Arity: 3}, Internal: true,
-		Class: RMW, NeedsBytes: NoBytes, ReadsStrictly: true, Handler: evict, eventClass: eventEvicted,
+		Class: RMW, NeedsBytes: NoBytes, ReadsStrictly: true, Handler: evict, eventClass: eventEvicted, IgnoresIntent: true,
 	},
 }
 
@@ -53,7 +53,7 @@ func evict(tx *Tx, c *Call) Reply {
 		return Int(0)
 	}
 	live := tx.Exists()
-	if !live && !IsLongExpired(tx.cell, tx.Now) || tx.cell.Digest() != binary.LittleEndian.Uint64(c.Args[2]) {
+	if !live && !IsLongExpired(tx.cell, tx.Now) || tx.cell.Digest() != binary.LittleEndian.Uint64(c.Args[2]) || tx.cell.IsUnfinished() {
 		return Int(0)
 	}
 	tx.NoEvent = !live

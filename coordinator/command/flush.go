@@ -25,7 +25,7 @@ const FlushRecordPrefix = "dynaring:flush:"
 var flushCommands = []Command{
 	{
 		Spec: spec.Spec{Name: Wipe, Arity: -3}, Internal: true,
-		Class: Blind, Leaderless: true, Parse: parseWipe, Handler: wipe, publishesNothing: true, takesAnyKey: true,
+		Class: Blind, Leaderless: true, Parse: parseWipe, Handler: wipe, publishesNothing: true, takesAnyKey: true, IgnoresIntent: true,
 	},
 	{
 		Spec: spec.Spec{Name: FlushRecord, Arity: -2}, Internal: true,

@@ -25,8 +25,14 @@ const (
 	Select  = "dynaring.select"
 	Change  = "dynaring.change"
 
-	// Steps of a [PagedCopy].
-	Page = "dynaring.page"
+	// Steps of the commands that have an intent (intent.go).
+	Inspect = "dynaring.inspect"
+	Trim    = "dynaring.trim"
+	Page    = "dynaring.page"
+	Store   = "dynaring.store"
+	Mark    = "dynaring.mark"
+
+	// Fill is what 0.14.0 sends in place of Store and Mark.
 	Fill = "dynaring.fill"
 
 	// A step of FLUSHDB and FLUSHALL, beside those in flush.go.
@@ -80,21 +86,33 @@ var internalCommands = []Command{
 		Class: RMW, Needs: headFirst, NeedsBytes: NoBytes, Handler: step, publishesNothing: true,
 	},
 	{
+		Spec: spec.Spec{Name: Inspect, Arity: 2}, Internal: true,
+		NeedsBytes: NoBytes, Handler: inspect, IgnoresIntent: true,
+	},
+	{
+		Spec: spec.Spec{Name: Trim, Arity: 3}, Internal: true,
+		Class: RMW, Needs: headFirst, NeedsBytes: NoBytes, Handler: trim, publishesNothing: true, IgnoresIntent: true,
+	},
+	{
+		Spec: spec.Spec{Name: Mark, Arity: 8}, Internal: true,
+		Class: RMW, NeedsBytes: NoBytes, Handler: mark, Event: eventOfMark, IgnoresIntent: true,
+	},
+	{
 		Spec: spec.Spec{Name: Drop, Arity: -3}, Internal: true,
-		Class: RMW, Parse: parseContextArg, Handler: drop, Event: EventNamed("del"),
+		Class: RMW, Parse: parseContextArg, Handler: drop, Event: EventNamed("del"), IgnoresIntent: true,
 	},
 	{
 		Spec: spec.Spec{Name: RemoveExpired, Arity: 3}, Internal: true,
 		Class: RMW, Parse: parseRemoveExpired, Needs: expiredProjection, NeedsBytes: NoBytes, Handler: removeExpired,
-		Event: EventNamed("hexpired"), eventClass: eventHash, RemovesExpired: true,
+		Event: EventNamed("hexpired"), eventClass: eventHash, RemovesExpired: true, IgnoresIntent: true,
 	},
 	{
 		Spec: spec.Spec{Name: probeKey, Arity: 2}, Internal: true,
-		Handler: fingerprint,
+		Handler: fingerprint, IgnoresIntent: true,
 	},
 	{
 		Spec: spec.Spec{Name: probeCommitted, Arity: 2}, Internal: true,
-		Class: RMW, Handler: fingerprint,
+		Class: RMW, Handler: fingerprint, IgnoresIntent: true,
 	},
 	{
 		Spec: spec.Spec{Name: Watch, Arity: 2}, Internal: true,
@@ -106,19 +124,19 @@ var internalCommands = []Command{
 	},
 	{
 		Spec: spec.Spec{Name: Fetch, Arity: 2}, Internal: true,
-		NeedsBytes: NoBytes, Optimistic: true, Handler: fetch,
+		NeedsBytes: NoBytes, Optimistic: true, Handler: fetch, IgnoresIntent: true,
 	},
 	{
 		Spec: spec.Spec{Name: Validate, Arity: -3}, Internal: true,
-		Class: RMW, NeedsBytes: NoBytes, Optimistic: true, Handler: validate, publishesNothing: true,
+		Class: RMW, NeedsBytes: NoBytes, Optimistic: true, Handler: validate, publishesNothing: true, IgnoresIntent: true,
 	},
 	{
 		Spec: spec.Spec{Name: StoreCell, Arity: 3}, Internal: true,
-		Class: Blind, Leaderless: true, StoresCommitted: true, Handler: storeCell, publishesNothing: true,
+		Class: Blind, Leaderless: true, StoresCommitted: true, Handler: storeCell, publishesNothing: true, IgnoresIntent: true,
 	},
 	{
 		Spec: spec.Spec{Name: Restamp, Arity: 4}, Internal: true,
-		Class: RMW, Handler: restamp, // a new leader may have to fetch the write first
+		Class: RMW, Handler: restamp, IgnoresIntent: true, // a new leader may have to fetch the write first
 	},
 }
 
@@ -264,7 +282,7 @@ func hasFieldsToRemove(c *version.Cell, now int64) bool {
 
 func removeExpired(tx *Tx, _ *Call) Reply {
 	cell := tx.cell
-	if !hasFieldsToRemove(cell, tx.Now) {
+	if !hasFieldsToRemove(cell, tx.Now) || cell.IsUnfinished() {
 		return Int(0)
 	}
 	local, _ := tx.access.(*replica.CellTx)

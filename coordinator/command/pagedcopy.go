@@ -2,153 +2,300 @@ package command
 
 import (
 	"bytes"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// PagedCopy runs a RENAME, COPY or MOVE of a collection that no request has the memory for.
+// PagedCopy is a RENAME, COPY or MOVE of a collection that no request has the memory for.
 //
-// It fills the destination page by page with ordinary writes. Meanwhile the destination has an expiry
-// that has long passed, so no client sees a part of the copy, and what a crash leaves behind is collected
-// like any expired key. That expiry is random, and tells this copy from any other. A last, small
-// transaction gives the destination its real expiry, and deletes the source.
+//  1. A small transaction gives both keys an intent with the same ID (intent.go). That commits the command.
+//  2. Ordinary writes replace the destination page by page, and keep the position in its intent.
+//  3. Another small transaction ends both intents, gives the destination its expiry, and deletes the source.
 //
-// Every step checks that nobody else has written its key, and fails with [ErrChanged] otherwise. So a
-// step that comes twice or late does no harm. The caller drives it:
-//
-//  1. Run the requests of Reads, and pass their replies to Plan.
-//  2. Until Done, run NextPage, pass its reply to Fill, run what that returns, and pass the reply to Filled.
-//  3. Run the requests of Commit as one transaction.
+// Each write fails with [ErrChanged] unless the key's intent is as this copy has last seen it. The caller then
+// inspects the keys again, so any node can take the copy over at any time.
 type PagedCopy struct {
 	command *CrossSlot
-	hidden  int64    // the destination's expiry while it is filled
-	states  [][]byte // of the source and the destination at first, as [Watch] answers them
-	next    []byte   // the position of the next page
-	length  int64    // of the destination so far
-	// Done says that there are no more pages.
-	Done bool
+	// Source and Destination are the keys as they were last seen.
+	Source, Destination KeyState
+	progress            copyProgress
 }
 
 // The keys of a command with CopiesKey.
 const copySource, copyDestination = 0, 1
 
-// Paged returns the paged run of a command with CopiesKey.
-func (a *CrossSlot) Paged() *PagedCopy { return &PagedCopy{command: a, hidden: 1 + rand.Int64N(1<<36)} }
+// The first word of the Rest of a copy's intent is the key's role. A [copyProgress] follows, and then the client's database
+// and command.
+const (
+	readableSource = "source"
+	movedSource    = "moved" // it is gone for readers, because the other writes of its transaction are visible
+	destination    = "destination"
+)
 
-// Slots returns the slots of the keys.
-func (p *PagedCopy) Slots() (slots []uint16) {
-	for _, k := range p.command.keys {
-		slots = append(slots, k.Slot)
-	}
-	return slots
+// copyProgress says how much of the source the destination has.
+type copyProgress struct {
+	watch    []byte // the WatchState of the source that the pages are from
+	position []byte // of the next page; empty: the first
+	complete bool
 }
 
-// Reads returns the requests that read the keys with an internal command: first [Watch], then [Summary].
-func (p *PagedCopy) Reads(name string) (reads []Request) {
-	for key := range p.command.keys {
-		reads = append(reads, p.request(name, key))
+// copyHeader is how many words of the Rest precede the client's command.
+const copyHeader = 5
+
+// IsCopy reports whether a pending intent is that of a PagedCopy.
+func IsCopy(i *version.Intent) bool {
+	return len(i.Rest) > copyHeader && slices.Contains([]string{readableSource, movedSource, destination}, string(i.Rest[0]))
+}
+
+// Paged returns the paged run of a command with CopiesKey.
+func (a *CrossSlot) Paged() *PagedCopy { return &PagedCopy{command: a} }
+
+// ResumeCopy returns the copy that an intent belongs to.
+func (env *Env) ResumeCopy(i *version.Intent) (*PagedCopy, error) {
+	db, args := i.Rest[copyHeader-1], i.Rest[copyHeader:]
+	cmd := env.Commands.Find(args)
+	if cmd == nil || !cmd.CopiesKey || len(db) != 1 {
+		return nil, ErrSyntax
+	}
+	all := *env
+	all.Databases, all.Cluster = 1<<8, false // the client's node has checked the command by its own settings
+	plan, err := all.PlanCrossSlot(cmd, Request{db[0], args})
+	return plan.Paged(), err
+}
+
+// Command returns the client's command.
+func (p *PagedCopy) Command() (*Command, Request) {
+	return p.command.call.Command, p.command.call.Request
+}
+
+// Summaries returns the requests whose replies Plan takes.
+func (p *PagedCopy) Summaries() (reads []Request) {
+	for _, k := range p.command.keys {
+		reads = append(reads, request(Summary, k))
 	}
 	return reads
 }
 
 // Plan runs the command's handler on the summaries of the keys, and returns its reply. copies is false if
 // the command changes nothing.
-func (p *PagedCopy) Plan(states, summaries []Reply) (reply Reply, copies bool, err error) {
-	for i := range states {
-		p.states = append(p.states, states[i].Bytes())
-	}
+func (p *PagedCopy) Plan(summaries []Reply) (reply Reply, copies bool, err error) {
 	reply, err = p.command.Run(summaries, p.command.call.Env.Now().UnixMilli())
 	return reply, len(p.command.changes) > 0, err
 }
 
+// Inspections returns the requests whose replies Inspected takes.
+func (p *PagedCopy) Inspections() []Request {
+	return []Request{InspectRequest(p.command.keys[copySource]), InspectRequest(p.command.keys[copyDestination])}
+}
+
+// Inspected takes the state of the keys.
+func (p *PagedCopy) Inspected(replies []Reply) {
+	p.Source, p.Destination = ParseKeyState(&replies[copySource]), ParseKeyState(&replies[copyDestination])
+	p.resume()
+}
+
+// resume goes on where the destination's intent says, or from the start if the source has changed since.
+func (p *PagedCopy) resume() {
+	p.progress = copyProgress{watch: p.Source.Watch}
+	if i := &p.Destination.Intent; IsCopy(i) && bytes.Equal(i.Rest[1], p.Source.Watch) {
+		p.progress.position, p.progress.complete = i.Rest[2], len(i.Rest[3]) > 0
+	}
+}
+
+func (p *PagedCopy) rest(role string, at copyProgress) [][]byte {
+	var complete []byte
+	if at.complete {
+		complete = []byte{1}
+	}
+	return append([][]byte{[]byte(role), at.watch, at.position, complete, {p.command.call.DB}}, p.command.call.Args...)
+}
+
+// RestartedCopy returns the intent of a destination that has to be filled again from the start.
+func RestartedCopy(i version.Intent) version.Intent {
+	i.Rest = slices.Clone(i.Rest)
+	i.Rest[1] = nil
+	return i
+}
+
 // HasPages reports whether the source is a collection.
-func (p *PagedCopy) HasPages() bool { return p.edit() != nil }
+func (p *PagedCopy) HasPages() bool { return p.Source.Exists && p.Source.Kind != version.String }
 
-// Replaces reports whether the destination existed, and is gone with the first page.
-func (p *PagedCopy) Replaces() bool { return p.command.txs[copyDestination].Exists() }
+// Begin returns the ID of the copy, and the writes of the transaction that commits it. isAlone says that the transaction
+// has no other command.
+func (p *PagedCopy) Begin(isAlone bool) (id uint64, writes []Request) {
+	c, role := &p.command.call, readableSource
+	if p.Moves() && !isAlone {
+		role = movedSource
+	}
+	id = newIntentID(c.Env.Now().UnixMilli(), max(p.Source.Intent.ID, p.Destination.Intent.ID))
+	first := version.Intent{ID: id, Site: c.Env.SiteName()}
+	return id, []Request{
+		p.mark(copySource, markArgs{next: first.Next(p.rest(role, copyProgress{}))}),
+		p.mark(copyDestination, markArgs{next: first.Next(p.rest(destination, copyProgress{}))}),
+	}
+}
 
-func (p *PagedCopy) edit() *version.Edit { return p.command.changes[0].change.Edit }
+// Moves reports whether the command deletes its source.
+func (p *PagedCopy) Moves() bool { return p.command.call.Name != "copy" }
+
+// IsComplete reports whether the destination has all pages.
+func (p *PagedCopy) IsComplete() bool { return p.progress.complete }
 
 // NextPage returns the request that reads the next page of the source.
-func (p *PagedCopy) NextPage() Request { return p.request(Page, copySource, p.next) }
-
-// Fill returns the request that adds a page to the destination; none if the page is empty.
-func (p *PagedCopy) Fill(page *Reply) ([]Request, error) {
-	state, next, fields := page.list[0].b, page.list[1].b, page.list[2:]
-	if !bytes.Equal(state, p.states[copySource]) {
-		return nil, ErrChanged
-	}
-	if p.next, p.Done = next, len(next) == 0; len(fields) == 0 {
-		return nil, nil
-	}
-	fill := p.fillRequest(p.hidden, "")
-	fill.Args = slices.Grow(fill.Args, len(fields))
-	for i := range fields {
-		fill.Args = append(fill.Args, fields[i].b)
-	}
-	return []Request{fill}, nil
+func (p *PagedCopy) NextPage() Request {
+	return request(Page, p.command.keys[copySource], p.progress.position)
 }
 
-// Filled takes the reply to a request of Fill.
-func (p *PagedCopy) Filled(length *Reply) { p.length = length.Int() }
+// Store returns the request that adds a page to the destination.
+func (p *PagedCopy) Store(page *Reply) (Request, error) {
+	watch, position, fields := page.list[0].b, page.list[1].b, page.list[2:]
+	if !bytes.Equal(watch, p.progress.watch) {
+		return Request{}, ErrChanged
+	}
+	was := p.Destination.Intent
+	next := was.Next(p.rest(destination, copyProgress{watch, position, len(position) == 0}))
+	if len(p.progress.position) == 0 {
+		next.Count = 0
+	}
+	store := request(Store, p.command.keys[copyDestination], was.Append(nil), next.Append(nil), []byte{byte(p.Source.Kind)})
+	store.Args = slices.Grow(store.Args, len(fields))
+	for i := range fields {
+		store.Args = append(store.Args, fields[i].b)
+	}
+	return store, nil
+}
 
-// Commit returns the requests that show the destination, and delete the source if the command does so.
+// Stored takes the reply to a request of Store.
+func (p *PagedCopy) Stored(intent *Reply) {
+	p.Destination.Intent = intentIn(intent)
+	p.resume()
+}
+
+// Commit returns the writes of the transaction that ends a complete copy.
 func (p *PagedCopy) Commit() []Request {
 	c := &p.command.call
-	show := p.fillRequest(p.edit().Expiry, c.eventName(copyDestination))
-	if len(p.command.changes) == 1 {
-		return []Request{show}
+	source := markArgs{next: p.Source.Intent.Next(nil), watch: p.progress.watch}
+	if p.Moves() {
+		source.action, source.event = markDeletes, c.eventName(copySource)
 	}
-	source := p.command.keys[copySource]
-	deletion := Request{source.DB, changeArgs(source.Key, noKind, 0, c.eventName(copySource), 0)}
-	return []Request{p.request(Unchanged, copySource, p.states[copySource]), deletion, show}
+	shown := markArgs{next: p.Destination.Intent.Next(nil), action: markShows, expiry: p.Source.Expiry, event: c.eventName(copyDestination)}
+	if p.Destination.Intent.Count == 0 { // all fields have expired
+		shown.action = markDeletes
+	}
+	return []Request{p.mark(copySource, source), p.mark(copyDestination, shown)}
 }
 
-func (p *PagedCopy) fillRequest(expiry int64, event string) Request {
-	number := func(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
-	return p.request(Fill, copyDestination, p.states[copyDestination], []byte(event),
-		number(int64(p.edit().Kind)), number(p.hidden), number(p.length), number(expiry))
+// Cancel returns the writes that end the pending intents with an ID, and leave the source as it is. With deletes, they
+// delete the destination.
+func (p *PagedCopy) Cancel(id uint64, deletes, failed bool) (writes []Request) {
+	for key, state := range []*KeyState{&p.Source, &p.Destination} {
+		if state.Intent.ID != id || !state.Intent.IsPending() {
+			continue
+		}
+		a := markArgs{next: state.Intent.Next(nil)}
+		if failed {
+			a.next.Count = FailedCount
+		}
+		if deletes && key == copyDestination {
+			a.action, a.event = markDeletes, "del"
+		}
+		writes = append(writes, p.mark(key, a))
+	}
+	return writes
 }
 
-func (p *PagedCopy) request(name string, key int, args ...[]byte) Request {
-	k := p.command.keys[key]
+// Keys returns the source and the destination.
+func (p *PagedCopy) Keys() []wire.Key { return p.command.keys }
+
+func request(name string, k wire.Key, args ...[]byte) Request {
 	return Request{k.DB, append([][]byte{[]byte(name), k.Key}, args...)}
 }
 
-// FillArgs are the arguments of a [Fill].
-type FillArgs struct {
-	State  []byte // of the key before the copy
-	Event  string
-	Kind   version.Kind
-	Hidden int64 // the expiry that hides the copy
-	Length int64 // how many fields the earlier pages have stored
-	Expiry int64 // of the key from now on
-	Fields []version.FieldChange
+// StoreArgs are the arguments of a [Store].
+type StoreArgs struct {
+	Was, Next version.Intent // the Count of Next is how many fields the earlier pages have stored
+	Kind      version.Kind
+	Fields    []version.FieldChange
 }
 
-// ParseFillArgs parses what [PagedCopy] has made.
-func ParseFillArgs(args [][]byte) (a FillArgs, err error) {
-	number := func(arg []byte) int64 {
-		n, bad := ParseInt(arg)
-		if bad != nil || n < 0 {
-			err = ErrSyntax
-		}
-		return n
-	}
-	kind, fields := number(args[4]), args[8:]
-	a = FillArgs{State: args[2], Event: string(args[3]), Kind: version.Kind(kind), Hidden: number(args[5]), Length: number(args[6]), Expiry: number(args[7])}
-	if kind == int64(version.String) || kind > int64(version.LastKind) || len(fields)%3 != 0 {
+// ParseStoreArgs parses what [PagedCopy.Store] has made.
+func ParseStoreArgs(args [][]byte) (a StoreArgs, err error) {
+	var hasWas, hasNext bool
+	a.Was, hasWas = version.ParseIntent(args[2])
+	a.Next, hasNext = version.ParseIntent(args[3])
+	if k := args[4]; !hasWas || !hasNext || !IsCopy(&a.Next) || len(k) != 1 || k[0] == byte(version.String) || k[0] > byte(version.LastKind) {
 		return a, ErrSyntax
 	}
-	for f := range slices.Chunk(fields, 3) {
-		field := version.FieldChange{Name: f[0], Value: append([]byte{}, f[1]...)}
-		if parseFieldArg(&field, f[2]) != nil || field.Expiry < 0 {
-			return a, ErrSyntax
-		}
-		a.Fields = append(a.Fields, field)
-	}
+	a.Kind = version.Kind(args[4][0])
+	a.Fields, err = parseFields(args[5:])
 	return a, err
 }
+
+// markArgs are the arguments of a [Mark], which gives a key its next intent.
+type markArgs struct {
+	next   version.Intent
+	watch  []byte // the WatchState that the key must have; empty: any
+	action byte   // what else it does; 0: nothing
+	expiry int64
+	event  string
+}
+
+// The actions of a [Mark].
+const (
+	markDeletes byte = 1 + iota
+	markShows        // it sets the expiry of a copy
+)
+
+func (p *PagedCopy) mark(key int, a markArgs) Request {
+	was := &p.Source.Intent
+	if key == copyDestination {
+		was = &p.Destination.Intent
+	}
+	return request(Mark, p.command.keys[key], was.Append(nil), a.next.Append(nil), a.watch, []byte{a.action}, strconv.AppendInt(nil, a.expiry, 10), []byte(a.event))
+}
+
+// mark handles [Mark].
+func mark(tx *Tx, c *Call) Reply {
+	was, hasWas := version.ParseIntent(c.Args[2])
+	next, hasNext := version.ParseIntent(c.Args[3])
+	watch, action := c.Args[4], c.Args[5]
+	expiry, isNumber := codec.ParseInteger(c.Args[6])
+	switch {
+	case !hasWas || !hasNext || len(action) != 1 || !isNumber:
+		return tx.Fail(ErrSyntax)
+	case !tx.HasIntent(&was) || len(watch) > 0 && !bytes.Equal(watch, tx.WatchState()):
+		return tx.Fail(ErrChanged)
+	case action[0] == markShows:
+		copied, _ := tx.cell.View(0)
+		if int64(copied.Len()) < was.Count || copied.Kind == version.String { // it was flushed after the last page
+			next.Count = FailedCount
+			return markDeleted(tx, c, next)
+		}
+		tx.Edit(version.Edit{Kind: copied.Kind, Expires: true, Expiry: expiry, IgnoresExpiry: true, Intent: &next})
+	case action[0] == markDeletes:
+		return markDeleted(tx, c, next)
+	default:
+		tx.NoEvent = true
+		tx.SetIntent(next)
+	}
+	return OK()
+}
+
+// markDeleted deletes a key, and ends its intent. If it may have too many counters for one write, the intent goes on to drain it.
+func markDeleted(tx *Tx, c *Call, next version.Intent) Reply {
+	tx.NoEvent = !tx.Exists()
+	if tx.Exists() && tx.cell.IsHead() && tx.cell.HasCounterFields() && tx.cell.Size() > c.Env.BytesPerStep() {
+		next.Site, next.Rest = c.Env.SiteName(), [][]byte{[]byte(Drain), c.Key.Key, nil}
+		tx.SetIntent(next)
+	} else {
+		tx.Apply(replica.Change{Kind: replica.Delete, Intent: &next})
+	}
+	return OK()
+}
+
+func eventOfMark(c *Call, _ int) string { return string(c.Args[7]) }

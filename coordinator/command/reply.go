@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/budget"
 )
 
@@ -256,9 +257,10 @@ func (f Fault) Blame() Blame {
 	return BlameRequest
 }
 
-// Is makes the reply to a [budget.Refusal] count as one.
+// Is makes the reply to a [budget.Refusal] count as one, and [ErrUnfinished] as the replica's.
 func (f Fault) Is(target error) bool {
-	return target == budget.ErrRefused && strings.HasPrefix(strings.TrimPrefix(string(f), "ERR "), target.Error())
+	return target == budget.ErrRefused && strings.HasPrefix(strings.TrimPrefix(string(f), "ERR "), target.Error()) ||
+		target == replica.ErrUnfinished && f == ErrUnfinished
 }
 
 // Faults in Redis 7's words.

@@ -11,8 +11,9 @@ import (
 // This file lets a range removal, such as ZREMRANGEBYSCORE, drain a backlog of any size.
 //
 // The command first runs like any other. If it would load more than one step may, its lane defers
-// it, and the client's node runs it as a series of [Step] commands, each of which is one write. A
-// transaction cannot be deferred, so there the command stays one write.
+// it, and the client's node runs it as a series of [Trim] commands, each of which is one write. They
+// keep the rest of the command in the key's intent (intent.go). Beside a node of 0.14.0 the steps are [Step]
+// commands, which have none. A transaction cannot be deferred, so there the command stays one write.
 
 const (
 	// MaxStep is the most elements that one step removes.
@@ -31,6 +32,9 @@ func (env *Env) BytesPerStep() int {
 	bytes := cmp.Or(env.StepBytes, DefaultStepBytes)
 	return min(bytes, cmp.Or(env.RequestMemory.MaxHeld(), bytes))
 }
+
+// BytesPerPage is less than that: a page of a copy travels to two nodes, and is stored.
+func (env *Env) BytesPerPage() int { return env.BytesPerStep() / 8 }
 
 // mayGoInSteps reports whether the client's node runs the call in steps if it is deferred.
 func (c *Call) mayGoInSteps() bool {
@@ -60,32 +64,50 @@ func AddStep(earlier, step *Reply) (sum Reply, rest [][]byte) {
 // step handles [Step], whose arguments are a key and a command on it. It answers that command's reply,
 // followed by the arguments of the command for the next step.
 func step(tx *Tx, c *Call) Reply {
-	cmd := c.Env.Commands.Find(c.Args[2:])
-	if cmd == nil || cmd.StepHandler == nil {
-		return tx.Fail(ErrSyntax)
-	}
-	calls, err := c.Env.Calls(nil, cmd, Request{c.DB, c.Args[2:]})
+	removal, err := c.parseRemoval(c.Args[2:])
 	if err != nil {
 		return tx.Fail(err)
 	}
-	removal := &calls[0]
+	reply, rest := removal.removeSome(tx)
+	removal.publishOwnEvents(tx)
+	list := []Reply{reply}
+	for _, arg := range rest {
+		list = append(list, Bulk(arg))
+	}
+	return Array(list...)
+}
+
+// parseRemoval returns the call of a command with a StepHandler on c's key.
+func (c *Call) parseRemoval(args [][]byte) (*Call, error) {
+	cmd := c.Env.Commands.Find(args)
+	if cmd == nil || cmd.StepHandler == nil {
+		return nil, ErrSyntax
+	}
+	calls, err := c.Env.Calls(nil, cmd, Request{c.DB, args})
+	if err != nil {
+		return nil, err
+	}
+	return &calls[0], nil
+}
+
+// removeSome runs the call's StepHandler for as many elements as a step has the memory for.
+func (c *Call) removeSome(tx *Tx) (reply Reply, rest [][]byte) {
 	usual := tx.cell.Size() / max(tx.View().Len(), 1)
 	if kind, _ := tx.Kind(); kind == version.SortedSet {
 		usual *= 2 // a member is in the keys of two rows, and so in both their deletions
 	}
 	usual += version.FieldOverhead
 	most := min(max(c.Env.BytesPerStep()/2/usual, 1), MaxStep) // half: the next step runs beside the garbage of this one
-	reply, rest := cmd.StepHandler(tx, removal, most)
+	reply, rest = c.StepHandler(tx, c, most)
 	for budget.IsRefusal(tx.err) && most > 1 { // these elements are larger than the usual one
 		most, tx.err = max(most/8, 1), nil
 		tx.Load(headFirst(c))
-		reply, rest = cmd.StepHandler(tx, removal, most)
+		reply, rest = c.StepHandler(tx, c, most)
 	}
+	return reply, rest
+}
+
+func (c *Call) publishOwnEvents(tx *Tx) {
 	sink, _ := tx.access.(eventSink)
-	removal.publishEvents(tx, sink, c.Key, 0)
-	list := []Reply{reply}
-	for _, arg := range rest {
-		list = append(list, Bulk(arg))
-	}
-	return Array(list...)
+	c.publishEvents(tx, sink, c.Key, 0)
 }

@@ -12,17 +12,6 @@ import (
 // owners stage its rows. That may keep the slots locked for longer than a write may wait at a leader.
 // So the leader refuses other writes to these slots with ErrCopying, and their origins retry them.
 
-// LockForCopy locks slots for a copy that takes many writes beside the transaction. Until the transaction
-// ends, the leaders refuse all other writes to these slots with ErrCopying.
-func (t *Txn) LockForCopy(slots []uint16) error {
-	t.opts.Slots = slots
-	t.begin()
-	if err := t.twoPhase.Prepare(t.ctx, &Batch{announcesCopy: true}); err != nil {
-		return t.Abort(err)
-	}
-	return nil
-}
-
 // copiesBulk reports whether a call may copy a very large collection.
 func (t *Txn) copiesBulk(c *command.Call) bool { return copiesKey(c) && t.cluster.MayBeBulk(c.Key) }
 

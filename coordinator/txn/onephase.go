@@ -94,7 +94,7 @@ func (t *Txn) reroute(c *slotCommit) bool {
 }
 
 func (c *slotCommit) isRefusedByCopy() bool {
-	return c.allFailed(func(err error) bool { return err == ErrCopying })
+	return c.allFailed(WaitsForLargeKey)
 }
 
 // allFailed reports whether every command has failed with an error of some kind. Only then may the

@@ -168,9 +168,9 @@ type Options struct {
 // isOptional reports whether the transaction joins work that can also run apart.
 func (o *Options) isOptional() bool { return o.Merged > 0 || o.Hidden == JoinedPipeline }
 
-// commitsAlone reports whether the transaction has a commit of its own, at its client's node. Only then may its calls raise
+// CommitsAlone reports whether the transaction has a commit of its own, at its client's node. Only then may its calls raise
 // W: other transactions would have to wait for that quorum too, and neither a shipment nor a receipt carries it.
-func (o *Options) commitsAlone() bool { return !o.isOptional() && o.Guest == nil && o.Delegated == nil }
+func (o *Options) CommitsAlone() bool { return !o.isOptional() && o.Guest == nil && o.Delegated == nil }
 
 // patience returns how long a transaction waits for its locks. Joined work soon gives up, as only a part of it may have to
 // wait. But transactions that share a slot would then queue for it one by one, and so make the next merged commit give up too.

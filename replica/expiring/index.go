@@ -45,10 +45,17 @@ func Open(store *storage.Store) (*Index, error) {
 // Used is closed once the store has had a hash with a field that expires.
 func (x *Index) Used() <-chan struct{} { return x.used }
 
-// firstExpiry returns when the first field of the hash in a row expires; 0 if none does, or if the
+// Unfinished is the time under which the index has a key with a pending [version.Intent]. No field expires so early.
+const Unfinished = 1
+
+// firstExpiry returns when the first field of the hash in a row expires, or Unfinished; 0 if none does, or if the
 // row is no key's.
 func firstExpiry(row []byte, c *version.Cell) int64 {
-	if e := c.FieldExpiries(); e.Fields > 0 && rowkey.IsCell(row) {
+	switch e := c.FieldExpiries(); {
+	case !c.IsCollection() || !rowkey.IsCell(row):
+	case c.IsUnfinished():
+		return Unfinished
+	case e.Fields > 0:
 		return e.Earliest
 	}
 	return 0
@@ -94,7 +101,7 @@ func (x *Index) IsDue(slot uint16, now int64) bool {
 // Entry is a hash in the index.
 type Entry struct {
 	Key wire.Key
-	At  int64 // Unix ms at which its first field expires
+	At  int64 // Unix ms at which its first field expires, or Unfinished
 }
 
 // Take returns the first hashes of a slot with fields that have expired by the Unix time now, in ms:

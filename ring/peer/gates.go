@@ -17,6 +17,7 @@ const (
 const (
 	VersionSiblings        Version = 10 // version.Kept, DDUMP, and the siblings in a RESTORE and in the steps of a copy
 	VersionHeldClients     Version = 10 // a leader reads in a KindWait request that a blocked client is held back
+	VersionIntents         Version = 10 // version.Intent, and the internal commands that write it
 	VersionMinReplicas     Version = 10 // a node enforces the cluster's min-replicas-to-write
 	VersionClientOrders    Version = 10 // the broadcasts of CLIENT KILL, PAUSE and UNPAUSE
 	VersionTxnTime         Version = 10 // forward.Exec.Thaws, and the "expired" events of a workspace

@@ -42,9 +42,10 @@ func (c *Collection) MayHaveDeadFields() bool {
 
 // HasDead reports whether tombstone collection has anything to remove at the Unix time now, in
 // ms: the whole cell is a tombstone or has expired, or it has removed counters, or fields that
-// are hidden because the key has since expired or changed its type.
+// are hidden because the key has since expired or changed its type. A key with a pending
+// [Intent] has nothing.
 func (c *Cell) HasDead(now int64) bool {
-	return !c.hasSiblings(now) || c.hasDeadFields(now)
+	return (!c.hasSiblings(now) || c.hasDeadFields(now)) && !c.IsUnfinished()
 }
 
 func (c *Cell) hasDeadFields(now int64) bool {
@@ -76,10 +77,10 @@ func (c *Cell) IsWorthCollecting(now int64) bool {
 // a tombstone.
 func (c *Cell) WithoutDead(now int64) *Cell {
 	switch {
-	case !c.hasSiblings(now):
-		return nil
 	case !c.HasDead(now):
 		return c
+	case !c.hasSiblings(now):
+		return nil
 	}
 	fields := slices.Clone(c.Fields)
 	for i := range fields {

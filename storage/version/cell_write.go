@@ -16,6 +16,8 @@ type Write struct {
 	CounterFields *Cell    // with a collection's context: its counter fields as the writer had seen them, if known
 	// Siblings are written as concurrent versions, in place of Value and Expiry; nil: there is only Value.
 	Siblings Carried
+	// Intent replaces the key's intent; nil: that stays.
+	Intent *Intent
 }
 
 // Put writes a value or a tombstone under a new dot. It returns the new cell, the delta that
@@ -42,7 +44,7 @@ func (c *Cell) Put(m Mint, w Write) (next *Cell, delta Mergeable, dot vclock.Dot
 	} else if v.Value, v.Rule = w.Value, m.Rule; v.Value == nil {
 		v.Value = []byte{}
 	}
-	if (c == nil || c.Collection == nil) && len(seen.Missing) == 0 && w.CounterFields == nil {
+	if (c == nil || c.Collection == nil) && len(seen.Missing) == 0 && w.CounterFields == nil && w.Intent == nil {
 		v.Past = c.truncatePast(seen.Past, m)
 		delta = Mergeable{newSingle(v)}
 	} else {

@@ -138,8 +138,7 @@ func (d *decoder) versions(f *Field, out []FieldVersion) []FieldVersion {
 		v.Value = d.value()
 		d.Check(j == 0 || out[len(out)-1].compare(&v) < 0)
 		if f.Name[0] == 0 && !d.Bad {
-			_, ok := parseGeneration(v.Value)
-			d.Check(ok)
+			d.Check(isExpiryValue(v.Value))
 		}
 		out = append(out, v)
 	}

@@ -31,11 +31,22 @@ type Edit struct {
 	// IgnoresExpiry has the edit run as if nothing had expired yet, so that it can fill a collection which
 	// its expiry hides, and then show it.
 	IgnoresExpiry bool
+	// Intent replaces the key's intent; nil: that stays.
+	Intent *Intent
+}
+
+// deletion returns the write of an edit that leaves no field. Its command has nothing left to do.
+func (e *Edit) deletion() Write {
+	w := Write{Tombstone: true}
+	if e.Intent != nil {
+		w.Intent = new(e.Intent.Next(nil))
+	}
+	return w
 }
 
 // ChangesOnlyExpiry reports whether the edit sets or removes no value.
 func (e *Edit) ChangesOnlyExpiry() bool {
-	return !e.Replace && e.Push == nil && (e.Expires || len(e.Changes) > 0) &&
+	return !e.Replace && e.Push == nil && (e.Expires || e.Intent != nil || len(e.Changes) > 0) &&
 		!slices.ContainsFunc(e.Changes, func(c FieldChange) bool { return !c.KeepValue })
 }
 

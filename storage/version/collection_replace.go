@@ -12,11 +12,11 @@ import (
 // of it. missing is the dots that v's writer had not observed in all fields. c is as for [Cell.Put].
 func (c *Cell) replaceCollection(m Mint, v Version, missing vclock.DotSet, w Write) (delta *Cell) {
 	var changes []Field
-	if gen, ok := c.lastGeneration(m.Now); ok {
+	if gen, ok := c.lastGeneration(m.Now); ok || w.Intent != nil {
 		if gen.End != 0 { // it then has the latest End, so only a stored Former is later
 			gen.Former = latestEnd(c.expiry())
 		}
-		changes = append(changes, set(namedField(expiryName), &v, gen.value()))
+		changes = append(changes, set(namedField(expiryName), &v, c.expiryValue(gen, w.Intent)))
 	}
 	return c.replaceAll(v, changes, missing, w)
 }

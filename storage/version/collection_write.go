@@ -27,7 +27,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next *Cell, delta Mergeable, dot vclock.Dot
 		e.Changes = append(slices.Clip(e.Changes), e.Push.changes(m, was, e.Replace)...)
 	}
 	if alive && was.emptiedBy(e.Changes) && !c.keepsInvisible(&e, m.Now) || e.Replace && len(e.Changes) == 0 {
-		return c.Put(m, Write{Tombstone: true})
+		return c.Put(m, e.deletion())
 	}
 	e.Changes = e.changesBy(m.Actor)
 	highest := c.Highest(m.Actor)
@@ -53,7 +53,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next *Cell, delta Mergeable, dot vclock.Dot
 			gen, write = c.lastGeneration(m.Now)
 		}
 	}
-	if alive && len(e.Changes) == 1 && !e.Expires && e.Rule == LastWriter && spare == nil {
+	if alive && len(e.Changes) == 1 && !e.Expires && e.Intent == nil && e.Rule == LastWriter && spare == nil {
 		if next = c.afterSet(&v, was.field(e.Changes[0].Name), &e.Changes[0]); next != nil {
 			return next, Mergeable{next}, dot, nil
 		}
@@ -64,13 +64,13 @@ func (c *Cell) Edit(m Mint, e Edit) (next *Cell, delta Mergeable, dot vclock.Dot
 		observed = v.Past.Without(known.Missing)
 	}
 	var changes []Field
-	if write {
+	if write || e.Intent != nil {
 		if e.Expires && e.Expiry == 0 { // after a PERSIST, writers expect no expiry
 			gen.Former = 0
 		} else {
 			gen.Former = latestEnd(c.expiry())
 		}
-		f := set(namedField(expiryName), &v, gen.value())
+		f := set(namedField(expiryName), &v, c.expiryValue(gen, e.Intent))
 		f.Past = c.expiry().observed(observed)
 		changes = append(changes, f)
 	}

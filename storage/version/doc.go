@@ -61,6 +61,7 @@
 //	kind.go               the types of keys
 //	field*.go             one field: its versions and increments, order, merge, reads and writes
 //	generation.go         the lifetime of a collection that expires
+//	intent.go             the record of a command that takes several writes
 //	collection*.go        all fields of a key: [Cell.View] reads them, and [Cell.Edit] writes them
 //	list.go, stream*.go   what these types add; zset.go does so with package zset
 //

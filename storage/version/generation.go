@@ -131,28 +131,38 @@ func nextGeneration(expiry *Field, m Mint, shows bool) (gen Generation, write bo
 	return Generation{Begin: gen.Begin}, len(expiry.Live) > 0
 }
 
-// value encodes the generation as the value of the expiry field.
-func (l Generation) value() []byte {
+// value encodes the generation and the key's intent as the value of the expiry field.
+func (l Generation) value(intent *Intent) []byte {
 	b := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(l.End)), uint64(l.Begin))
 	if l.Former > l.End {
 		b = binary.AppendUvarint(b, uint64(l.Former))
 	}
+	if intent.ID != 0 {
+		b = intent.Append(append(b, intentFollows))
+	}
 	return b
 }
 
+// intentFollows cannot begin a Former, which is above 0.
+const intentFollows = 0
+
 // generationIn decodes what value has returned. DecodeCell refuses cells with anything else.
 func generationIn(b []byte) Generation {
-	l, _ := parseGeneration(b)
+	l, _, _ := parseGeneration(b)
 	return l
 }
 
-func parseGeneration(b []byte) (l Generation, ok bool) {
+// parseGeneration decodes a generation, and returns the encoded intent that follows it, if any.
+func parseGeneration(b []byte) (l Generation, intent []byte, ok bool) {
 	r := codec.Read(b)
 	end := r.Uint()
 	l = Generation{End: int64(end), Begin: hlc.Timestamp(r.Uint())}
-	if r.Check(end <= maxCounter); len(r.Rest) > 0 {
+	if r.Check(end <= maxCounter); len(r.Rest) > 0 && r.Rest[0] != intentFollows {
 		l.Former = int64(r.Uint())
 		r.Check(l.Former > l.End)
 	}
-	return l, r.Done()
+	if len(r.Rest) > 1 && r.Rest[0] == intentFollows {
+		return l, r.Rest[1:], !r.Bad
+	}
+	return l, nil, r.Done()
 }

@@ -6,6 +6,7 @@
 // and their commit records. Of the members whose Merkle hashes of a slot are equal, it reads one.
 //
 //	export.go     the door: snapshot, header, trailer
+//	unfinished.go waits for a snapshot in which no key has a pending intent
 //	plan.go       whom to read for a slot, and what a lost member costs
 //	expiries.go   whether any field of a hash expires, which decides the RDB version
 //	merge.go      the k-way merge of all cursors, which resumes after a member is lost

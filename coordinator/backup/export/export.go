@@ -87,7 +87,7 @@ func (e *Exporter) ExportOnly(ctx context.Context, w io.Writer, contents Content
 		return Summary{Time: now, Bytes: counted.n}, err
 	}
 	var defined definitions
-	snap, err := e.takeSnapshot(ctx, contents.Partial, func() { defined = e.readDefinitions() })
+	snap, err := e.takeFinished(ctx, contents.Partial, func() { defined = e.readDefinitions() })
 	if err != nil {
 		return Summary{}, asFault(err, "TRYAGAIN")
 	}

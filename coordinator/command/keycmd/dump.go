@@ -116,7 +116,7 @@ func dumpPage(v version.View, c *command.Call) (page rdb.Value, next []byte) {
 		return page, nil
 	}
 	t := datatype.Of(v.Kind)
-	fields, position := v.Page(append([]byte{byte(v.Kind)}, c.Args[3]...), pageBytes(c))
+	fields, position := v.Page(append([]byte{byte(v.Kind)}, c.Args[3]...), c.Env.BytesPerPage())
 	page.Kind = t.RDB
 	for _, f := range fields {
 		t.DumpElement(&page, f.Name, f.Value, f.Expiry)

@@ -15,7 +15,12 @@ import (
 var pageCommands = []command.Command{
 	{
 		Spec: spec.Spec{Name: command.Page, Arity: 3}, Internal: true,
-		Needs: pageProjection, NeedsBytes: command.NoBytes, Handler: page,
+		Needs: pageProjection, NeedsBytes: command.NoBytes, Handler: page, IgnoresIntent: true,
+	},
+	{
+		Spec: spec.Spec{Name: command.Store, Arity: -5}, Internal: true,
+		Class: command.RMW, MayGrow: true, Needs: storeProjection, NeedsBytes: command.NoBytes,
+		Parse: parseStore, Handler: store, IgnoresIntent: true,
 	},
 	{
 		Spec: spec.Spec{Name: command.Fill, Arity: -8}, Internal: true,
@@ -27,9 +32,6 @@ var pageCommands = []command.Command{
 		Class: command.RMW, Handler: del, StepHandler: drainStep, Event: command.EventNamed(""),
 	},
 }
-
-// pageBytes is less than the step of a removal has: a page travels to two nodes, and is stored.
-func pageBytes(c *command.Call) int { return c.Env.BytesPerStep() / 8 }
 
 func pageProjection(c *command.Call) version.Projection {
 	return version.Projection{DryRun: func(v version.View) { readPage(v, c) }}
@@ -50,11 +52,73 @@ func page(tx *command.Tx, c *command.Call) command.Reply {
 }
 
 func readPage(v version.View, c *command.Call) (next []byte, fields []version.FieldChange) {
-	fields, next = v.Page(c.Args[2], pageBytes(c))
+	fields, next = v.Page(c.Args[2], c.Env.BytesPerPage())
 	if export := datatype.Of(v.Kind).ExportPage; export != nil {
 		fields = export(fields, v)
 	}
 	return next, fields
+}
+
+func parseStore(c *command.Call) error {
+	_, err := command.ParseStoreArgs(c.Args)
+	return err
+}
+
+func storeProjection(c *command.Call) version.Projection {
+	a, _ := command.ParseStoreArgs(c.Args) // validated by Parse
+	return projectionOf(a.Kind, a.Fields)
+}
+
+func projectionOf(kind version.Kind, fields []version.FieldChange) version.Projection {
+	p := version.Projection{Kind: kind, Head: len(fields) == 0}
+	for _, f := range fields {
+		p.Names = append(p.Names, f.Name)
+	}
+	return p
+}
+
+// hiddenExpiry has long passed, and hides a copy from SCAN and DBSIZE until it is complete.
+const hiddenExpiry = 1 << 30
+
+// store handles [command.Store], and answers the key's intent. The first page replaces the key.
+func store(tx *command.Tx, c *command.Call) command.Reply {
+	a, _ := command.ParseStoreArgs(c.Args)
+	if !tx.HasIntent(&a.Was) {
+		return tx.Fail(command.ErrChanged)
+	}
+	tx.NoEvent = true
+	e := version.Edit{Kind: a.Kind, Changes: a.Fields, IgnoresExpiry: true, Intent: &a.Next}
+	copied, _ := tx.Cell().View(0)
+	switch {
+	case a.Next.Count == 0 && len(a.Fields) == 0:
+		tx.SetIntent(a.Next)
+		return command.Bulk(a.Next.Append(nil))
+	case a.Next.Count == 0:
+		if e.Replace, e.Expires, copied = true, true, (version.View{}); !tx.Exists() {
+			e.Expiry = hiddenExpiry
+		}
+	case copied.Kind != a.Kind || int64(copied.Len()) < a.Next.Count: // a page is lost with its disks, or flushed
+		a.Next = command.RestartedCopy(a.Next)
+		tx.SetIntent(a.Next)
+		return command.Bulk(a.Next.Append(nil))
+	}
+	a.Next.Count = int64(importPage(&e, copied))
+	tx.Edit(e)
+	return command.Bulk(a.Next.Append(nil))
+}
+
+// importPage adapts the fields of an edit to the key that they are copied to. It returns how many fields the copy then has.
+func importPage(e *version.Edit, copied version.View) (length int) {
+	if adopt := datatype.Of(e.Kind).ImportPage; adopt != nil {
+		adopt(e.Changes, copied)
+	}
+	length = copied.Len()
+	for _, f := range e.Changes {
+		if _, known := copied.Get(f.Name); !known {
+			length++
+		}
+	}
+	return length
 }
 
 func parseFill(c *command.Call) error {
@@ -64,11 +128,7 @@ func parseFill(c *command.Call) error {
 
 func fillProjection(c *command.Call) version.Projection {
 	a, _ := command.ParseFillArgs(c.Args) // validated by Parse
-	p := version.Projection{Kind: a.Kind, Head: len(a.Fields) == 0}
-	for _, f := range a.Fields {
-		p.Names = append(p.Names, f.Name)
-	}
-	return p
+	return projectionOf(a.Kind, a.Fields)
 }
 
 // fill handles [command.Fill]. It answers how many fields the copy has.
@@ -83,15 +143,7 @@ func fill(tx *command.Tx, c *command.Call) command.Reply {
 	} else if e.Replace, copied = true, (version.View{}); a.Length > 0 || !bytes.Equal(tx.WatchState(), a.State) {
 		return tx.Fail(command.ErrChanged)
 	}
-	if adopt := datatype.Of(a.Kind).ImportPage; adopt != nil {
-		adopt(e.Changes, copied)
-	}
-	length := copied.Len()
-	for _, f := range e.Changes {
-		if _, known := copied.Get(f.Name); !known {
-			length++
-		}
-	}
+	length := importPage(&e, copied)
 	tx.Edit(e)
 	tx.NoEvent = a.Expiry == a.Hidden
 	return command.Int(int64(length))
@@ -115,7 +167,7 @@ func drainStep(tx *command.Tx, c *command.Call, _ int) (_ command.Reply, rest []
 		return command.Int(0), nil
 	}
 	tx.Load(pageProjection(c))
-	fields, next := tx.View().Page(c.Args[2], pageBytes(c))
+	fields, next := tx.View().Page(c.Args[2], c.Env.BytesPerPage())
 	for i := range fields {
 		fields[i] = version.FieldChange{Name: fields[i].Name}
 	}
