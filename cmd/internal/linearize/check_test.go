@@ -44,6 +44,10 @@ func TestAnomaliesAreFound(t *testing.T) {
 		{"an early expiry", "0 1 4 PSETEX a 20 v = OK, 1 2 3 GET a = v, 1 5 6 GET a", "v", "nil"},
 		{"a late expiry", "0 1 4 PSETEX a 20 v = OK, 1 2 3 GET a = v, 1 30 31 GET a", "nil", "v"},
 		{"an expiry undone", "0 1 9 PSETEX a 20 v = OK, 1 2 3 GET a = v, 1 22 23 GET a = nil, 1 24 25 GET a", "nil", "v"},
+		{"a TTL spent behind a script", "0 1 60 EVAL SLOW a 50 & INCR a = OK & 1, 1 2 61 MULTI INCR a & PEXPIRE a 30 = 2 & 1, 1 62 63 GET a", "2", "nil"},
+		{"a TTL spent in a pause", "0 1 3 CLIENT PAUSE 50 WRITE = OK, 1 2 9 LIMIT b 9 = 1, 0 4 52 SET a v NX PX 30 = OK, 1 53 54 PTTL a", "28", "3"},
+		{"a key that outlives a wait", "0 1 2 PSETEX a 20 5 = OK, 0 3 60 EVAL INCR a & SLOW a 50 = 6 & OK, 1 4 61 LIMIT a 30", "1", "7"},
+		{"a counter without an expiry", "0 1 3 LIMIT a 30 = 1, 1 2 4 LIMIT a 30 = 2, 1 5 6 PTTL a", "27", "-1"},
 		{"a member popped twice", "0 1 2 SADD a m n = 2, 0 3 5 SPOP a = n, 1 4 6 SPOP a", "m", "n"},
 		{"an ID that runs back", "0 1 9 XADD a * f v = 9-1, 1 2 3 XLEN a = 1, 1 4 5 XADD a * f w", "10-0", "9-0"},
 	} {

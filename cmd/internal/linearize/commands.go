@@ -176,7 +176,23 @@ func (e *execution) runOnKeys(name string, args []string) string {
 		e.session().watches[e.index(key)] = true
 	case "TYPE":
 		return cmp.Or(e.get(key).kind, "none")
+	case "SLOW":
+		e.took += milliseconds(args[1])
+	case "CLIENT": // PAUSE
+		e.pausedUntil = max(e.pausedUntil, e.began+milliseconds(args[1]))
+	case "LIMIT":
+		n := e.run("INCR", key)
+		if n == "1" {
+			e.run("PEXPIRE", key, args[1])
+		}
+		return n
 	case "SET":
+		if len(args) > 2 && args[2] == "NX" { // PX
+			if e.get(key).kind != "" {
+				return null
+			}
+			return e.run("PSETEX", key, args[4], args[1])
+		}
 		if len(args) > 2 && e.get(key).text != args[3] { // IFEQ
 			return null
 		}
@@ -199,6 +215,8 @@ func (e *execution) runOnKeys(name string, args []string) string {
 			return "-2"
 		}
 		return strconv.Itoa(cmp.Or(e.get(key).ttl, -1))
+	case "PTTL":
+		return e.timeLeft(key)
 	case "MGET":
 		return array(each(args, func(key string) string { return strings.Replace(e.run("GET", key), wrongType, null, 1) })...)
 	case "EXISTS", "DEL":
@@ -241,11 +259,23 @@ func (e *execution) changeExpiry(name string, args []string) bool {
 	case "EXPIRE":
 		v.ttl = number(args[1])
 	case "PEXPIRE":
-		life, margin := time.Duration(number(args[1]))*time.Millisecond, e.op.target.Skew+time.Millisecond // servers count whole milliseconds
-		v.earliest, v.latest = e.op.sent.time+life-margin, e.op.answered.time+life+margin
+		life, margin := milliseconds(args[1]), e.op.target.Skew+time.Millisecond // servers count whole milliseconds
+		v.earliest, v.latest = e.began+life-margin, e.op.answered.time+life+margin
 	}
 	e.put(args[0], v)
 	return true
+}
+
+// timeLeft is PTTL of a key that has no long expiry.
+func (e *execution) timeLeft(key string) string {
+	v, left := e.get(key), milliseconds(e.observed)
+	switch {
+	case v.latest == 0:
+		return e.run("TTL", key)
+	case left < max(0, v.earliest-e.op.answered.time) || left > v.latest-e.began:
+		return impossible
+	}
+	return e.observed
 }
 
 // runAcrossCollections runs the commands that can take several collections. Their mixes have keys of one type.
@@ -352,6 +382,8 @@ func number(text string) int {
 	n, _ := strconv.Atoi(text) // a missing element counts as 0
 	return n
 }
+
+func milliseconds(text string) time.Duration { return time.Duration(number(text)) * time.Millisecond }
 
 func array(items ...string) string   { return "[" + strings.Join(items, " ") + "]" }
 func sorted(items []string) []string { return slices.Sorted(slices.Values(items)) }

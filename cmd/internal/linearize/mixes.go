@@ -16,6 +16,7 @@ import (
 //	$v, $n       a unique text, and a unique number
 //	$m           one of the members m0, m1 and m2
 //	$ms, $s      a few round trips, in milliseconds and in seconds
+//	$slow        more milliseconds than any $ms
 //	$seen        the step's last reply
 //	$pad         so many arguments that a collection is split
 type Mix struct {
@@ -120,7 +121,7 @@ var twoKeyMixes = []Mix{
 	},
 }
 
-// Mixes returns all mixes.
+// Mixes returns all mixes but the [WaitingMixes].
 func Mixes() []Mix {
 	all := slices.Clone(oneKeyMixes)
 	for _, m := range twoKeyMixes {
@@ -130,6 +131,26 @@ func Mixes() []Mix {
 		all = append(all, slot, cross)
 	}
 	return all
+}
+
+// WaitingMixes returns the mixes in which commands with a short TTL wait for longer than that. SLOW keeps its script busy for
+// some milliseconds, and LIMIT is the script of a rate limiter. A pause holds up all other histories too.
+func WaitingMixes() []Mix {
+	const (
+		lock    = "SET a $v NX PX $ms; PTTL a, SET a $v NX PX $ms; GET a, EVAL SET a $v NX PX $ms, MULTI SET a $v NX PX $ms & PTTL a, GET a"
+		limiter = "LIMIT a $ms; PTTL a, LIMIT a $ms; LIMIT a $ms, MULTI INCR a & PEXPIRE a $ms; INCR a, INCR a | PEXPIRE a $ms | PTTL a, GET a"
+		pause   = "CLIENT PAUSE $slow WRITE; "
+		slow    = "EVAL SLOW a $slow & INCR a"
+		last    = "GET a; PTTL a"
+	)
+	return []Mix{
+		{Name: "slow-lock", steps: "SET a $v; EVAL SLOW a $slow & GETDEL a, " + lock, last: last},
+		{Name: "slow-limiter", steps: slow + ", " + limiter, last: last},
+		{Name: "slow-renewal", steps: "PSETEX a $ms $n; EVAL INCR a & SLOW a $slow & PERSIST a, PSETEX a $ms $n, INCR a; PEXPIRE a $ms, GET a, PTTL a", last: last},
+		{Name: "slow-pipeline", steps: slow + " | PEXPIRE a $ms | PTTL a, INCR a | " + slow + " | LIMIT a $ms | PEXPIRE a $ms, LIMIT a $ms, INCR a, GET a", last: last},
+		{Name: "paused-lock", steps: pause + "SET a $v NX PX $ms; PTTL a, " + lock, last: last},
+		{Name: "paused-limiter", steps: pause + "LIMIT a $ms; PTTL a, " + limiter, last: last},
+	}
 }
 
 // FitsCluster reports whether Redis Cluster would take the commands of the mix.
@@ -150,7 +171,7 @@ func (m Mix) Commands() []string {
 	return each(parseRequests(m.steps), func(r request) string { return cmp.Or(r.wrapper, r.commands[0][0]) })
 }
 
-var readCommands = strings.Fields(`GET STRLEN TTL TYPE MGET EXISTS HGET HMGET HLEN HVALS LLEN LRANGE SORT_RO SISMEMBER SCARD SMEMBERS
+var readCommands = strings.Fields(`GET STRLEN TTL PTTL TYPE MGET EXISTS HGET HMGET HLEN HVALS LLEN LRANGE SORT_RO SISMEMBER SCARD SMEMBERS
 	SINTER SUNION SDIFF SINTERCARD ZSCORE ZCARD ZRANGE XLEN XRANGE XREAD`)
 
 // request is what has to take effect at one moment: a command, a transaction or a script.
@@ -178,6 +199,10 @@ func parseRequests(steps string) (all []request) {
 
 func (r request) mayWrite() bool {
 	return slices.ContainsFunc(r.commands, func(args []string) bool { return !slices.Contains(readCommands, args[0]) })
+}
+
+func (r request) usesKey(key string) bool {
+	return slices.ContainsFunc(r.commands, func(args []string) bool { return slices.Contains(args, key) })
 }
 
 func (r request) String() string {

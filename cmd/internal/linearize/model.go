@@ -3,6 +3,7 @@ package linearize
 import (
 	"hash/maphash"
 	"slices"
+	"time"
 
 	"github.com/anishathalye/porcupine"
 )
@@ -11,6 +12,15 @@ import (
 type state struct {
 	keys     [4]value
 	sessions [clients]session
+	timeline
+}
+
+// timeline is what the order so far says about the time. A write takes effect at one instant between its call and its reply, and
+// its TTL counts from there. That instant follows those of the key's earlier writes, the end of their scripts, and any pause. A
+// read waits for none of these.
+type timeline struct {
+	nextWrite   [4]time.Duration // of each key, at the earliest
+	pausedUntil time.Duration    // likewise
 }
 
 type session struct {
@@ -25,7 +35,7 @@ var model = (&porcupine.NondeterministicModel{
 	Step: func(before, op, _ any) []any { return before.(state).step(op.(*operation)) },
 	Equal: func(x, y any) bool {
 		a, b := x.(state), y.(state)
-		return a.sessions == b.sessions && slices.EqualFunc(a.keys[:], b.keys[:], func(v, w value) bool {
+		return a.sessions == b.sessions && a.timeline == b.timeline && slices.EqualFunc(a.keys[:], b.keys[:], func(v, w value) bool {
 			return v.head == w.head && slices.Equal(v.elements, w.elements)
 		})
 	},
@@ -54,24 +64,41 @@ func (s state) step(op *operation) (next []any) {
 	if op.pending {
 		next = append(next, s)
 	}
-	for _, s := range s.expiries(op) {
-		if e := (execution{state: &s, op: op}); e.matches() {
+	written, began := s.writtenBy(op), op.sent.time
+	for _, key := range written {
+		began = max(began, s.nextWrite[key], s.pausedUntil)
+	}
+	for _, s := range s.expiries(op, began) {
+		if e := (execution{state: &s, op: op, began: began}); e.matches() {
+			for _, key := range written {
+				s.nextWrite[key] = began + e.took
+			}
 			next = append(next, s)
 		}
 	}
 	return next
 }
 
+// writtenBy returns the keys of an operation that may write.
+func (s state) writtenBy(op *operation) (keys []int) {
+	for i, name := range []string{"a", "b"} {
+		if op.mayWrite() && op.usesKey(name) {
+			keys = append(keys, 2*s.sessions[op.client].db+i)
+		}
+	}
+	return keys
+}
+
 // expiries returns the states that an operation can find, as keys expire. An expired key is gone for all
 // later operations, whatever the clocks of their nodes say.
-func (s state) expiries(op *operation) []state {
+func (s state) expiries(op *operation, began time.Duration) []state {
 	states := []state{s}
 	for key, v := range s.keys {
 		if v.latest == 0 || op.answered.time < v.earliest {
 			continue
 		}
 		for i := range states {
-			if op.sent.time <= v.latest {
+			if began <= v.latest {
 				states = append(states, states[i])
 			}
 			states[i].store(key, value{})
@@ -95,7 +122,8 @@ func (s *state) store(key int, v value) {
 // execution applies one operation to a state.
 type execution struct {
 	*state
-	op *operation
+	op          *operation
+	began, took time.Duration // at least
 	// observed is the server's reply to the current command. It settles what Redis is free to choose: the
 	// member that SPOP takes, and the ID that XADD makes.
 	observed string

@@ -186,6 +186,8 @@ func (c *client) expand(h *History, word, order string) (args []string) {
 		word = fmt.Sprint("m", c.rng.IntN(3))
 	case "$ms":
 		word = fmt.Sprint(1 + c.rng.Int64N(1+2*c.RoundTrip.Milliseconds()))
+	case "$slow":
+		word = fmt.Sprint(3 * c.RoundTrip.Milliseconds())
 	case "$s":
 		word = fmt.Sprintf("%.3f", 4*c.RoundTrip.Seconds())
 	case "$seen":

@@ -12,6 +12,18 @@ import (
 // casScript is the model's command CAS KEY OLD NEW: a script whose write depends on what it has read.
 const casScript = "local v = redis.call('GET', KEYS[1]) if (v or 'nil') == ARGV[1] then redis.call('SET', KEYS[1], ARGV[2]) end return v"
 
+// limitScript is the model's command LIMIT KEY MS: a counter that expires some time after its first increment.
+const limitScript = "local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end return n"
+
+// slowCall is the model's command SLOW KEY MS, within a script. It scans, because in a simulation only messages take time. Its time
+// begins once a call has waited for the locks. It takes a quarter longer, because Redis's os.clock adds up the time of all threads.
+const slowCall = `(function()
+	redis.call('PING')
+	local began = os.clock()
+	repeat redis.call('SCAN', 0, 'COUNT', 1) until os.clock() - began > ARGV[%d] / 800
+	return 'OK'
+end)()`
+
 // encode returns the commands that a server gets for a request.
 func (h *History) encode(r request) [][]string {
 	commands := each(r.commands, func(args []string) []string { return each(args, h.encodeArg) })
@@ -22,6 +34,8 @@ func (h *History) encode(r request) [][]string {
 		return [][]string{encodeScript(r.wrapper, commands)}
 	case commands[0][0] == "CAS":
 		return [][]string{append([]string{"EVAL", casScript, "1"}, commands[0][1:]...)}
+	case commands[0][0] == "LIMIT":
+		return [][]string{append([]string{"EVAL", limitScript, "1"}, commands[0][1:]...)}
 	}
 	return commands
 }
@@ -42,7 +56,11 @@ func encodeScript(eval string, commands [][]string) []string {
 	for _, args := range commands {
 		from := len(values) + 1
 		keys, values = append(keys, args[1]), append(values, args[2:]...)
-		calls = append(calls, fmt.Sprintf("redis.pcall('%s', KEYS[%d], unpack(ARGV, %d, %d))", args[0], len(keys), from, len(values)))
+		call := fmt.Sprintf("redis.pcall('%s', KEYS[%d], unpack(ARGV, %d, %d))", args[0], len(keys), from, len(values))
+		if args[0] == "SLOW" {
+			call = fmt.Sprintf(slowCall, from)
+		}
+		calls = append(calls, call)
 	}
 	return slices.Concat([]string{eval, "return {" + strings.Join(calls, ", ") + "}", strconv.Itoa(len(keys))}, keys, values)
 }

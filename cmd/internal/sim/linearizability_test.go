@@ -46,19 +46,7 @@ func TestLinearizability(t *testing.T) {
 			t.Run(fmt.Sprintf("seed=%d/%s", seed, condition.name), func(t *testing.T) {
 				r := &orderRun{rng: rand.New(rand.NewPCG(seed, 8)), strict: seed%5 != 0, histories: map[string][]*linearize.History{}}
 				r.skew = []time.Duration{0, 20 * time.Millisecond, 1500 * time.Millisecond}[seed%3]
-				for _, mix := range linearize.Mixes() {
-					if mix.Strict && !r.strict {
-						continue
-					}
-					t.Run(mix.Name, func(t *testing.T) {
-						r.mixes = append(r.mixes, mix)
-						t.Parallel() // waits until one cluster has run all mixes that -run selects
-						succeed(t, linearize.Check(r.histories[mix.Name]))
-					})
-				}
-				if len(r.mixes) == 0 {
-					t.Skip("no mix is selected")
-				}
+				r.selectMixes(t, linearize.Mixes())
 				defer startWatchdog(t.Name())()
 				cryptotest.SetGlobalRandom(t, seed)
 				simulate(t, func(t *testing.T) {
@@ -94,6 +82,23 @@ const (
 
 	ejectedLine = "this node is ejected"
 )
+
+// selectMixes begins a subtest for each mix, which checks its histories when t has returned.
+func (r *orderRun) selectMixes(t *testing.T, mixes []linearize.Mix) {
+	for _, mix := range mixes {
+		if mix.Strict && !r.strict {
+			continue
+		}
+		t.Run(mix.Name, func(t *testing.T) {
+			r.mixes = append(r.mixes, mix)
+			t.Parallel() // waits until one cluster has run all mixes that -run selects
+			succeed(t, linearize.Check(r.histories[mix.Name]))
+		})
+	}
+	if len(r.mixes) == 0 {
+		t.Skip("no mix is selected")
+	}
+}
 
 func (r *orderRun) start(t *testing.T, seed uint64) {
 	o := Options{Seed: seed, SyncLow: 100 * time.Microsecond, SyncHigh: 5 * time.Millisecond, Knobs: drawKnobs(seed)}
@@ -187,10 +192,12 @@ func (r *orderRun) nextMix(rng *rand.Rand) linearize.Mix {
 
 // hasRounds reports whether the run has begun n histories for each mix that there is. Mixes that -run
 // leaves out give their share to the others.
-func (r *orderRun) hasRounds(n int) bool {
+func (r *orderRun) hasRounds(n int) bool { return r.hasBegun(n * len(linearize.Mixes())) }
+
+func (r *orderRun) hasBegun(histories int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.begun >= n*len(linearize.Mixes())
+	return r.begun >= histories
 }
 
 // completeRounds records through all nodes, until the run has n rounds.
