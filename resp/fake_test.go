@@ -397,6 +397,15 @@ func (n *fakeNode) Count(_ context.Context, _ quorum.ScanQuorum, db uint8, in ..
 	return k, nil
 }
 
+func (n *fakeNode) CountLocked(_ context.Context, _ int, keys []wire.Key) (live int64, _ error) {
+	for _, key := range n.live(wire.AllDBs) {
+		if slices.ContainsFunc(keys, func(k wire.Key) bool { return wire.CompareKeys(k, key) == 0 }) {
+			live++
+		}
+	}
+	return live, nil
+}
+
 func (n *fakeNode) CountOthers(ctx context.Context, r int) (all []wire.DBCount, err error) {
 	for db := range uint8(255) {
 		if k, _ := n.Count(ctx, quorum.ScanQuorum{R: r}, db+1); k.Live > 0 {

@@ -92,6 +92,30 @@ func (sc *Scanner) CountOthers(ctx context.Context, r int) ([]wire.DBCount, erro
 	return total.Others, err
 }
 
+// CountLocked returns how many of some keys are alive as they are stored. The caller holds the locks of their slots.
+// CountLocked fails with quorum.ErrLeaderMissed if a healthy owner does not answer.
+func (sc *Scanner) CountLocked(ctx context.Context, r int, keys []wire.Key) (live int64, err error) {
+	now := sc.opts.Now().UnixMilli()
+	for some := range slices.Chunk(keys, wire.MaxPage) {
+		reads := make([]quorum.Read, len(some))
+		for i, key := range some {
+			reads[i] = quorum.Read{Key: key, R: sc.quorumUnderLock(r, key.Slot), Projection: version.Projection{Head: true, Bytes: version.NoBytes}}
+		}
+		sc.quorums.Read(ctx, quorum.Request{}, reads)
+		for i := range reads {
+			switch _, missed := errors.AsType[*route.NoQuorumError](reads[i].Err); {
+			case missed:
+				return 0, quorum.ErrLeaderMissed
+			case reads[i].Err != nil:
+				return 0, reads[i].Err
+			case reads[i].Cell.End() > now:
+				live++
+			}
+		}
+	}
+	return live, nil
+}
+
 func (sc *Scanner) count(ctx context.Context, q quorum.ScanQuorum, what wire.CountRequest, in []ring.Range) (none wire.Counted, err error) {
 	v := sc.router.View()
 	if v.Ring == nil {

@@ -36,6 +36,8 @@ type Backend interface {
 	Count(ctx context.Context, q quorum.ScanQuorum, db uint8, in ...ring.Range) (wire.KeyCount, error)
 	// CountOthers is Count for each database other than 0 that has keys, in order.
 	CountOthers(ctx context.Context, r int) ([]wire.DBCount, error)
+	// CountLocked returns how many of some keys are live, without the writes of the transaction that holds their locks.
+	CountLocked(ctx context.Context, r int, keys []wire.Key) (int64, error)
 	// ScanPage returns a page of a database's live keys, from a position to the end of the slot last.
 	// It may have fewer than limit keys, or none, although more keys follow.
 	ScanPage(ctx context.Context, q quorum.ScanQuorum, db uint8, prefix []byte, from keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error)

@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/coordinator/quorum"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -35,7 +33,7 @@ func readKeyspace[T any](c *dispatch.Caller, none T, read func(quorum.ScanQuorum
 	if err := t.LockSlots(); err != nil {
 		return none, err
 	}
-	found, err := read(quorum.ScanQuorum{R: c.Session.R, LockedAt: t.LeadersIn})
+	found, err := read(quorum.ScanQuorum{R: c.Session.R, LockedAt: t.LeadersIn, Now: t.Now()})
 	if err == quorum.ErrLeaderMissed { // the slots may have another leader by then
 		return none, t.Abort(txn.ErrRetry)
 	}
@@ -122,21 +120,13 @@ func uncommittedKeyDelta(c *dispatch.Caller) (n int64, err error) {
 	if len(written) == 0 {
 		return 0, err
 	}
-	exist := onEach("exists", written)
-	now, err := c.AskIn(exist...)
+	exist, err := c.AskIn(onEach("exists", written)...)
 	if err != nil {
 		return 0, err
 	}
-	for i := range now {
-		n += now[i].Int()
+	for i := range exist {
+		n += exist[i].Int()
 	}
-	if c.Keys.HasFlushed(c.Session.DB) {
-		return n, nil
-	}
-	others := coordinator.Pipeline{Cluster: c.Keys.Cluster, Env: c.Keys.Env, Proto: c.Proto, Quorum: route.Quorum{R: c.Session.R}}
-	before, err := others.Ask(c.Context, exist...)
-	for i := range before {
-		n -= before[i].Int()
-	}
-	return n, err
+	stored, err := readKeyspace(c, 0, func(q quorum.ScanQuorum) (int64, error) { return c.Server.Backend.CountLocked(c.Context, q.R, written) })
+	return n - stored, err
 }

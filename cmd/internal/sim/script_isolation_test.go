@@ -70,7 +70,7 @@ func TestScriptsSeeTheKeysOfTheirSlots(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
 		inSite(t, nodes, nil, func(s *siteRun) {
 			owners := s.delayAllButLeader("lock")
-			s.toggleAfterLooks(20 / nodes)
+			s.toggleAfterLooks(15 / nodes)
 			s.Net.Cut(owners[0], owners[1])
 			s.toggleAfterLooks(1)
 		})
@@ -91,6 +91,23 @@ func TestScanOfAScriptOutlivesItsLeader(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A key that outlives the start of a script does not expire for its KEYS, nor for its DBSIZE once the script has renewed it.
+func TestKeysOfAScriptDoNotExpire(t *testing.T) {
+	const wait = "local began = os.clock() repeat redis.call('SCAN', 0, 'COUNT', 1) until os.clock() > began + 0.3 "
+	inSite(t, 3, nil, func(s *siteRun) {
+		s.delayAllButLeader("lock")
+		for _, node := range s.Names() {
+			for _, script := range []string{wait + "return #redis.call('KEYS', '*')", "redis.call('PERSIST', KEYS[1]) " + wait + "return redis.call('DBSIZE')"} {
+				s.want(node, "SET lock 1 PX 200", "OK")
+				began := time.Now()
+				if reply, err := s.client(node).Do("EVAL", script, "1", "lock"); reply != int64(1) || time.Since(began) > time.Second {
+					t.Errorf("%s at %s: %s after %v", script, node, FormatReply(reply, err), time.Since(began))
+				}
+			}
+		}
+	})
 }
 
 func TestMultiSeesTheKeysOfItsSlots(t *testing.T) {
