@@ -146,6 +146,7 @@ func WaitingMixes() []Mix {
 	return []Mix{
 		{Name: "slow-lock", steps: "SET a $v; EVAL SLOW a $slow & GETDEL a, " + lock, last: last},
 		{Name: "slow-limiter", steps: slow + ", " + limiter, last: last},
+		{Name: "slow-script", steps: slow + ", EVAL INCR a & PEXPIRE a $ms; GET a; PTTL a, EVAL INCR a & PEXPIRE a $ms; INCR a, PTTL a", last: last},
 		{Name: "slow-renewal", steps: "PSETEX a $ms $n; EVAL INCR a & SLOW a $slow & PERSIST a, PSETEX a $ms $n, INCR a; PEXPIRE a $ms, GET a, PTTL a", last: last},
 		{Name: "slow-pipeline", steps: slow + " | PEXPIRE a $ms | PTTL a, INCR a | " + slow + " | LIMIT a $ms | PEXPIRE a $ms, LIMIT a $ms, INCR a, GET a", last: last},
 		{Name: "paused-lock", steps: pause + "SET a $v NX PX $ms; PTTL a, " + lock, last: last},

@@ -9,10 +9,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 )
 
 // This file is about what a script reads although no leader validates it: the keyspace and the clock.
+
+// onlyKey is in slot 0, which a scan reads right after it has got its locks.
+const onlyKey = "{06S}lock"
+
+// fewPartitions keeps a scan over slow links short.
+func fewPartitions(c *config.Config) { c.Partitions = 16 }
 
 // looks are Lua expressions that say whether the database's only key exists, without a call on that key.
 var looks = []string{
@@ -44,14 +51,24 @@ func (s *siteRun) raceThroughAll(times int, do func(c *Client, round int)) {
 	clients.Wait()
 }
 
-// delayAllButLeader makes the links slow that do not end at the leader of a key. So a lock overtakes the last holder's writes.
-func (s *siteRun) delayAllButLeader(key string) (owners []string) {
+// delayAround lets the lock of a key overtake the writes of its last holder, if that is no owner. And the other owners would
+// rather ask each other than their leader, which is slower.
+func (s *siteRun) delayAround(key string) (owners []string) {
 	owners = ownersOf(s.t, func(_ string, words ...string) (any, error) { return s.client("eu1").Do(words...) }, key)
-	others := slices.DeleteFunc(s.Names(), func(node string) bool { return node == owners[0] })
-	for i, a := range others {
-		for _, b := range others[:i] {
-			s.Net.SetDelay(a, b, time.Millisecond, 15*time.Millisecond)
+	for _, node := range s.Names() {
+		if node != owners[0] {
+			s.Net.SetDelay(node, owners[0], 4*time.Millisecond, 5*time.Millisecond)
 		}
+		if !slices.Contains(owners, node) {
+			s.Net.SetDelay(node, owners[1], 30*time.Millisecond, 30*time.Millisecond)
+			s.Net.SetDelay(node, owners[2], 30*time.Millisecond, 30*time.Millisecond)
+		}
+	}
+	for range 30 { // the owners measure each other
+		for _, node := range owners[1:] {
+			s.do(node, "DGET "+key+" R 3")
+		}
+		time.Sleep(50 * time.Millisecond)
 	}
 	return owners
 }
@@ -59,7 +76,7 @@ func (s *siteRun) delayAllButLeader(key string) (owners []string) {
 func (s *siteRun) toggleAfterLooks(times int) {
 	for _, look := range looks {
 		s.raceThroughAll(times, func(c *Client, _ int) {
-			if reply, err := c.Do("EVAL", fmt.Sprintf(toggleScript, look), "1", "lock"); reply != int64(1) {
+			if reply, err := c.Do("EVAL", fmt.Sprintf(toggleScript, look), "1", onlyKey); reply != int64(1) {
 				s.t.Errorf("%s: the script has answered %s", look, FormatReply(reply, err))
 			}
 		})
@@ -68,8 +85,8 @@ func (s *siteRun) toggleAfterLooks(times int) {
 
 func TestScriptsSeeTheKeysOfTheirSlots(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
-		inSite(t, nodes, nil, func(s *siteRun) {
-			owners := s.delayAllButLeader("lock")
+		inSite(t, nodes, fewPartitions, func(s *siteRun) {
+			owners := s.delayAround(onlyKey)
 			s.toggleAfterLooks(15 / nodes)
 			s.Net.Cut(owners[0], owners[1])
 			s.toggleAfterLooks(1)
@@ -80,13 +97,13 @@ func TestScriptsSeeTheKeysOfTheirSlots(t *testing.T) {
 // A script whose slot loses its leader during a scan runs again.
 func TestScanOfAScriptOutlivesItsLeader(t *testing.T) {
 	for _, look := range []string{looks[0], looks[2]} {
-		inSite(t, 3, nil, func(s *siteRun) {
-			owners := s.delayAllButLeader("lock")
+		inSite(t, 3, fewPartitions, func(s *siteRun) {
+			owners := s.delayAround(onlyKey)
 			freeze := time.AfterFunc(50*time.Millisecond, func() { s.Net.Freeze(owners[0]) })
 			defer freeze.Stop()
 			defer s.Net.Thaw(owners[0])
 			script := fmt.Sprintf("local began = os.clock() repeat local _ = %s until os.clock() > began + 0.1 ", look) + fmt.Sprintf(toggleScript, look)
-			if reply, err := s.client(owners[1]).Do("EVAL", script, "1", "lock"); reply != int64(1) {
+			if reply, err := s.client(owners[1]).Do("EVAL", script, "1", onlyKey); reply != int64(1) {
 				t.Errorf("%s: %s", look, FormatReply(reply, err))
 			}
 		})
@@ -96,13 +113,13 @@ func TestScanOfAScriptOutlivesItsLeader(t *testing.T) {
 // A key that outlives the start of a script does not expire for its KEYS, nor for its DBSIZE once the script has renewed it.
 func TestKeysOfAScriptDoNotExpire(t *testing.T) {
 	const wait = "local began = os.clock() repeat redis.call('SCAN', 0, 'COUNT', 1) until os.clock() > began + 0.3 "
-	inSite(t, 3, nil, func(s *siteRun) {
-		s.delayAllButLeader("lock")
+	inSite(t, 3, fewPartitions, func(s *siteRun) {
+		s.delayAround(onlyKey)
 		for _, node := range s.Names() {
 			for _, script := range []string{wait + "return #redis.call('KEYS', '*')", "redis.call('PERSIST', KEYS[1]) " + wait + "return redis.call('DBSIZE')"} {
-				s.want(node, "SET lock 1 PX 200", "OK")
+				s.want(node, "SET "+onlyKey+" 1 PX 200", "OK")
 				began := time.Now()
-				if reply, err := s.client(node).Do("EVAL", script, "1", "lock"); reply != int64(1) || time.Since(began) > time.Second {
+				if reply, err := s.client(node).Do("EVAL", script, "1", onlyKey); reply != int64(1) || time.Since(began) > time.Second {
 					t.Errorf("%s at %s: %s after %v", script, node, FormatReply(reply, err), time.Since(began))
 				}
 			}
@@ -111,15 +128,15 @@ func TestKeysOfAScriptDoNotExpire(t *testing.T) {
 }
 
 func TestMultiSeesTheKeysOfItsSlots(t *testing.T) {
-	inSite(t, 3, nil, func(s *siteRun) {
-		s.delayAllButLeader("lock")
+	inSite(t, 3, fewPartitions, func(s *siteRun) {
+		s.delayAround(onlyKey)
 		s.raceThroughAll(30, func(c *Client, round int) {
-			write := [][]string{{"SET", "lock", "1"}, {"DEL", "lock"}}[round%2]
+			write := [][]string{{"SET", onlyKey, "1"}, {"DEL", onlyKey}}[round%2]
 			if round%3 == 0 {
 				_, _ = c.Do(write...) // it only has to get in the way
 				return
 			}
-			replies, err := c.Transaction([]string{"KEYS", "*"}, []string{"DBSIZE"}, []string{"EXISTS", "lock"}, write)
+			replies, err := c.Transaction([]string{"KEYS", "*"}, []string{"DBSIZE"}, []string{"EXISTS", onlyKey}, write)
 			if err != nil || int64(len(replies[0].([]any))) != replies[2] || replies[1] != replies[2] {
 				t.Errorf("KEYS, DBSIZE, EXISTS and %s have answered %s", write[0], FormatReply(replies, err))
 			}

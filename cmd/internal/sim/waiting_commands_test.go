@@ -16,7 +16,7 @@ import (
 // there (invariant: linearizability). Subtests are named seed=N/MIX. Odd seeds have three nodes, and even seeds five.
 func TestWaitingCommands(t *testing.T) {
 	testenv.Medium(t)
-	const historiesPerMix = 6
+	const historiesPerMix = 5
 	for _, seed := range chosenSeeds([]uint64{1, 2}) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			r := &orderRun{rng: rand.New(rand.NewPCG(seed, 9)), histories: map[string][]*linearize.History{}}
