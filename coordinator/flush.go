@@ -83,6 +83,7 @@ func (f *flush) commit(ctx context.Context, o txn.Options, body func(*txn.Txn) e
 			return err
 		}
 		key := flushRecordKey(f.lock.Claim)
+		f.record.keep(key)
 		return f.exec([]command.Request{{DB: key.DB, Args: [][]byte{[]byte(command.FlushRecord), key.Key, f.record.encode()}}})
 	})
 }
@@ -128,7 +129,7 @@ func (f *flush) add(scope FlushScope) error {
 func (f *flush) BeforeCalls(calls []command.Call) error {
 	var keys []wire.Key
 	for i := range calls {
-		if key := calls[i].Key; calls[i].Name != command.FlushRecord && f.record.sweeps(key) {
+		if key := calls[i].Key; f.record.sweeps(key) {
 			f.record.keep(key)
 			keys = append(keys, key)
 		}

@@ -36,7 +36,7 @@ func (s FlushScope) has(k wire.Key) bool {
 // flushRecord says which keys the sweep has to delete.
 type flushRecord struct {
 	scopes []FlushScope
-	kept   map[keyDigest]bool // the transaction has deleted these keys itself, and may have written them anew
+	kept   map[keyDigest]bool // the record itself, and the keys that the transaction has deleted, and may have written anew
 }
 
 // keyDigest stands for a key and its database.

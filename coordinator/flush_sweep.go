@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -161,10 +160,7 @@ func (s *flushSweep) deletePage(ctx context.Context, cells []wire.KeyedCell) err
 // spares reports whether a key outlasts the sweep. The redo record of another site does, which needs it for its own sweep.
 func (s *flushSweep) spares(kc wire.KeyedCell) bool {
 	node, isRecord := flushingNode(kc.Key.Key)
-	if isRecord && (s.key != nil && bytes.Equal(kc.Key.Key, s.key.Key) || slices.Contains(s.InOtherSites(), node)) {
-		return true
-	}
-	return !s.record.sweeps(kc.Key)
+	return isRecord && slices.Contains(s.InOtherSites(), node) || !s.record.sweeps(kc.Key)
 }
 
 // confirmPage fences a sweep that another member has overtaken. Clients wait while the redo record exists, so if it still does, the
