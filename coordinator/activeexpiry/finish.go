@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 
-	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica/expiring"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
@@ -12,7 +11,12 @@ import (
 // finisher has a goroutine for each key with a pending intent. Finishing one may take minutes.
 type finisher struct {
 	running sync.WaitGroup
-	keys    sync.Map // by quorum.KeyID
+	keys    sync.Map // by keyID
+}
+
+type keyID struct {
+	db   uint8
+	name string
 }
 
 // startFinishing reports whether an entry is a key with a pending intent, and if so has a goroutine see to it.
@@ -20,7 +24,7 @@ func (r *Remover) startFinishing(ctx context.Context, e expiring.Entry) bool {
 	if e.At != expiring.Unfinished {
 		return false
 	}
-	id := quorum.KeyIDOf(e.Key)
+	id := keyID{e.Key.DB, string(e.Key.Key)}
 	if _, isStarted := r.finisher.keys.LoadOrStore(id, nil); isStarted {
 		return true
 	}

@@ -79,6 +79,8 @@ type Command struct {
 	Replaces Target
 	// CopiesKey marks a command that copies all of a key, which may take long, or is a [Fill].
 	CopiesKey bool
+	// KeepsSource marks such a command that does not delete the key which it has copied.
+	KeepsSource bool
 	// CrossesDBs is set if the one key argument stands for two keys: one in the client's database,
 	// and one in Call.TargetDB.
 	CrossesDBs bool

@@ -141,7 +141,7 @@ func (p *PagedCopy) Begin(isAlone bool) (id uint64, writes []Request) {
 }
 
 // Moves reports whether the command deletes its source.
-func (p *PagedCopy) Moves() bool { return p.command.call.Name != "copy" }
+func (p *PagedCopy) Moves() bool { return !p.command.call.KeepsSource }
 
 // IsComplete reports whether the destination has all pages.
 func (p *PagedCopy) IsComplete() bool { return p.progress.complete }

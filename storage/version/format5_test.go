@@ -23,7 +23,7 @@ func (c *Cell) editInFormat5(m Mint, e Edit) (next *Cell, delta Mergeable, dot v
 		gen.End, write = e.Expiry, true
 	}
 	if write {
-		changes = []Field{set(namedField(expiryName), &v, gen.value())}
+		changes = []Field{set(namedField(expiryName), &v, gen.value(new(Intent)))}
 		changes[0].Past = c.expiry().observed(observed)
 	}
 	for i := range e.Changes {

@@ -343,10 +343,10 @@ func TestGenerationEnd(t *testing.T) {
 }
 
 func FuzzGeneration(f *testing.F) {
-	f.Add(Generation{Begin: 1 << 60, End: 1 << 40}.value())
+	f.Add(Generation{Begin: 1 << 60, End: 1 << 40}.value(new(Intent)))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if l, ok := parseGeneration(b); ok {
-			if again, ok := parseGeneration(l.value()); !ok || again != l {
+		if l, _, ok := parseGeneration(b); ok {
+			if again, _, ok := parseGeneration(l.value(new(Intent))); !ok || again != l {
 				t.Fatalf("%v is read as %v", l, again)
 			}
 		}

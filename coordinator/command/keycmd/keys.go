@@ -65,7 +65,7 @@ var keyCommands = []command.Command{
 		},
 		NeedsAll: true, Replaces: command.LastKey, Class: command.RMW, Parse: parseCopy, MultiHandler: copyKey,
 		Event:     command.EventNamed("copy_to"),
-		CopiesKey: true,
+		CopiesKey: true, KeepsSource: true,
 	},
 	{
 		Spec: spec.Spec{
