@@ -110,3 +110,15 @@ func TestIdempotentIDsAfterAPartition(t *testing.T) {
 		t.Errorf("%d fields are left, want %d", got, want)
 	}
 }
+
+func TestDumpLeavesOutExpiredRecords(t *testing.T) {
+	t.Parallel()
+	s := &streamSide{oneKey: newKey(t, 100, 1<<20)}
+	s.addMessage(t, "p", "a")
+	s.now += 1000 * rdb.DefaultIdempotentSeconds
+	payload := s.run(t, "DUMP", "k")
+	s.run(t, "RESTORE", "k", "0", string(payload.Bytes()), "REPLACE")
+	if n := s.recordFields(); n != 0 {
+		t.Errorf("the payload has %d fields of expired records", n)
+	}
+}

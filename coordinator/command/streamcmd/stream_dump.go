@@ -19,7 +19,7 @@ func DumpEntry(dst *rdb.Value, name, value []byte, _ int64) {
 
 // DumpMetadata converts a stream, without its entries, for a DUMP payload.
 func DumpMetadata(dst *rdb.Value, v version.View, now int64) {
-	s := streamView{View: v}
+	s := streamView{v, now}
 	state, _ := s.state()
 	d := &rdb.StreamData{Last: rdb.ID(state.Last), MaxDeleted: rdb.ID(state.MaxDeleted), Added: state.Added}
 	d.Idempotence = s.records().dump()
