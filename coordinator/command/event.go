@@ -69,7 +69,13 @@ func (env *Env) wantedEvents() wire.Events {
 
 // EventsDependOnKey reports whether the call is a blind write that may publish "new" or "expired", by what it replaces.
 func (c *Call) EventsDependOnKey() bool {
-	return c.Class == Blind && !c.publishesNothing && c.Env.wantedEvents()&(eventNew|EventExpired) != 0
+	return c.Class == Blind && !c.publishesNothing && (c.Env.wantedEvents()&eventNew != 0 || c.announcesExpiry())
+}
+
+// announcesExpiry reports whether the call publishes "expired" if it writes to an expired key. That event is the leader's, and
+// needs a quorum read, for which an unordered write must not wait.
+func (c *Call) announcesExpiry() bool {
+	return !c.Unordered && !c.publishesNothing && c.Env.wantedEvents()&EventExpired != 0
 }
 
 // WantsEvent reports whether the events of the command's own class are enabled.
@@ -123,7 +129,7 @@ func ExpiredEvent(key wire.Key, at int64) wire.Event {
 // publishExpiry queues in to the event of an expired key that the command has written, after which nobody could notice the
 // expiry. The slot's leader drops the event if it has sent it before (package keyspace), which an older leader would not.
 func (c *Call) publishExpiry(tx *Tx, to eventSink, key wire.Key) {
-	if to == nil || !tx.wrote || tx.err != nil || c.publishesNothing || c.Env.wantedEvents()&EventExpired == 0 {
+	if to == nil || !tx.wrote || tx.err != nil || !c.announcesExpiry() {
 		return
 	}
 	if at := tx.cell.KeyEnd(); version.LongAgo < at && at <= tx.Now && c.Env.Upgraded(peer.VersionTxnTime) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 )
 
@@ -94,6 +95,28 @@ func TestRewrittenKeyAnnouncesItsExpiry(t *testing.T) {
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("the events are %q, want %d times set and expired", got, len(want)/2)
+		}
+	})
+}
+
+// A write that needs no leader does not wait for the other owners just because somebody listens for expiries.
+func TestExpiryEventsDelayNoLeaderlessWrite(t *testing.T) {
+	inSite(t, 3, func(cfg *config.Config) { cfg.W = 1 }, func(s *siteRun) {
+		key := s.ledBy("eu1", 1)[0]
+		s.want("eu1", "CONFIG SET notify-keyspace-events Ex", "OK")
+		listener := s.newClient("eu1")
+		defer listener.Close()
+		_, err := listener.Do("SUBSCRIBE", "__keyevent@0__:expired")
+		succeed(t, err)
+		time.Sleep(time.Second)
+		s.mustFault(t, "freeze eu2", "freeze eu3")
+		defer s.mustFault(t, "thaw eu2", "thaw eu3")
+		for _, write := range []string{"DPUT", "SET"} {
+			began := time.Now()
+			got := s.do("eu1", write+" "+key+" v")
+			if took := time.Since(began); strings.HasPrefix(got, "-") || took > 100*time.Millisecond {
+				t.Errorf("%s answers %s after %v", write, got, took)
+			}
 		}
 	})
 }
