@@ -489,6 +489,7 @@ func (n *fakeNode) HasEnded(string) bool       { return false }
 func (n *fakeNode) Reaches(member string) bool { return !n.member(member).silent.Load() }
 
 func (n *fakeNode) Connection(string) int64 { return 1 }
+func (n *fakeNode) Resends(string) bool     { return false }
 func (n *fakeNode) IsPrompt(string) bool    { return true }
 func (n *fakeNode) MayBeBypassed() bool     { return false }
 

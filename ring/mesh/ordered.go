@@ -52,17 +52,24 @@ type path struct {
 // CallInOrder is [Peers.Call] for an ordered request. done gets the first outcome. After an error, the request
 // may still take effect, but not after a later one. A member of the previous release is called directly.
 func (m *Mesh) CallInOrder(to string, d Delivery, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
-	if m.predatesOrder(to) {
+	if !m.TakesOrdered(to) {
 		m.Peers.Call(to, peer.Foreground, kind, body, deadline, done)
 		return
 	}
 	m.queueTo(to).add(d, kind, body, deadline, done)
 }
 
-// predatesOrder reports whether a member is connected, and takes no ordered requests.
-func (m *Mesh) predatesOrder(name string) bool {
+// TakesOrdered reports whether both this node and a member know ordered requests. Without a connection, gossip tells.
+func (m *Mesh) TakesOrdered(name string) bool {
 	connection := m.Peers.Connection(name)
-	return connection != 0 && !m.Peers.Speaks(name, peer.VersionOrdered) && m.Peers.Connection(name) == connection
+	switch {
+	case m.Peers.Speaks(name, peer.VersionOrdered):
+		return true
+	case connection != 0 && m.Peers.Connection(name) == connection:
+		return false
+	}
+	members := m.View().Members
+	return peer.Version(min(members[name].Newest, members[m.Self].Newest)) >= peer.VersionOrdered
 }
 
 func (m *Mesh) queueTo(name string) *sendQueue {
@@ -83,7 +90,7 @@ func (m *Mesh) relayTo(name string) string {
 		return ""
 	}
 	via := m.Relays.RelayTo(name)
-	if via == "" || !m.Peers.Speaks(via, peer.VersionOrdered) || peer.Version(m.View().Members[name].Newest) < peer.VersionOrdered {
+	if via == "" || !m.Peers.Speaks(via, peer.VersionOrdered) || !m.TakesOrdered(name) {
 		return ""
 	}
 	return via
@@ -125,7 +132,21 @@ func (m member) call(p path, request []byte, deadline time.Time, done func(peer.
 	if p.via == "" {
 		m.Peers.Call(m.name, peer.Foreground, peer.KindOrdered, request, deadline, done)
 	} else {
-		m.Relays.CallThrough(p.via, m.name, peer.KindOrdered, request, deadline, done)
+		m.Relays.CallThrough(p.via, m.name, peer.KindOrdered, request, deadline, withDeadline(deadline, done))
+	}
+}
+
+// withDeadline returns a done function that times out by itself. A relayed call outlasts its deadline while the
+// member may be paused, but a write must not wait so long for its invalidations.
+func withDeadline(deadline time.Time, done func(peer.Reply)) func(peer.Reply) {
+	if deadline.IsZero() {
+		return done
+	}
+	timer := time.AfterFunc(time.Until(deadline), func() { done(peer.Reply{Err: peer.ErrTimeout}) })
+	return func(r peer.Reply) {
+		if timer.Stop() {
+			done(r)
+		}
 	}
 }
 

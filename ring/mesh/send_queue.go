@@ -169,7 +169,8 @@ func (q *sendQueue) receiveReply(a *attempt, r *request, reply peer.Reply) {
 		for q.first() <= r.seq {
 			q.dropFirst()
 		}
-	case errors.Is(reply.Err, peer.ErrTimeout), code == peer.CodeNoAnswer: // it may still be on its way
+	case errors.Is(reply.Err, peer.ErrTimeout), code != 0 && code != peer.CodeOutOfOrder:
+		// It may still be on its way, or its handler has refused it. The next reply tells.
 	case r.seq >= q.first():
 		a.failed = true
 	}

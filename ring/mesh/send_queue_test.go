@@ -82,7 +82,7 @@ func TestOrderedRequestsSurviveAnyPath(t *testing.T) {
 				q.retry()
 			case len(n.inFlight) > 0:
 				p := n.take(rapid.IntRange(0, len(n.inFlight)-1).Draw(t, "packet"))
-				failure := rapid.SampledFrom([]error{peer.ErrLost, peer.ErrTimeout}).Draw(t, "failure")
+				failure := rapid.SampledFrom([]error{peer.ErrLost, peer.ErrTimeout, &peer.RemoteError{Code: peer.CodeNotRelayed}}).Draw(t, "failure")
 				switch step {
 				case 5:
 					p.done(peer.Reply{Err: failure})
@@ -119,5 +119,24 @@ func TestSendQueueKeepsTheLatestRequests(t *testing.T) {
 	}
 	if n.heal(q); len(n.served) != kept || n.served[0] != all-kept || !slices.IsSorted(n.served) {
 		t.Errorf("%d requests are served, beginning with %v", len(n.served), n.served[:1])
+	}
+}
+
+// A write is acknowledged when its report fails, so the refusal of one request must not fail the next.
+func TestRefusalHoldsUpNoLaterRequest(t *testing.T) {
+	t.Parallel()
+	n := &network{now: path{connection: 1}}
+	q := newSendQueue(n)
+	q.add(NowOrNever, peer.KindScriptStore, make([]byte, 4), time.Time{}, nil)
+	refused := n.take(0)
+	n.serve(refused)
+	refused.done(peer.Reply{Err: &peer.RemoteError{Code: peer.CodeFailed}})
+	q.add(EvenLate, peer.KindReport, make([]byte, 4), time.Time{}, func(r peer.Reply) {
+		if r.Err != nil {
+			t.Errorf("the next request: %v", r.Err)
+		}
+	})
+	if n.heal(q); len(n.served) != 2 {
+		t.Errorf("%d requests are served, want 2", len(n.served))
 	}
 }

@@ -68,6 +68,22 @@ func TestOrdersCrossCutLink(t *testing.T) {
 	})
 }
 
+// A relay waits seconds for a frozen node, but a write does not wait so long for its caches.
+func TestFrozenCacheBeyondRelay(t *testing.T) {
+	besideCutLink(t, func(s *siteRun) {
+		key := s.ledBy("eu1", 1)[0]
+		newTracker(s.t, s.Cluster, "eu2", "CLIENT TRACKING ON BCAST")
+		s.want("eu1", "SET "+key+" 1", "OK")
+		s.awaitFinding("eu3", "the link between eu1 and eu2 is cut")
+		s.mustFault(s.t, "freeze eu2")
+		began := time.Now()
+		if s.want("eu1", "SET "+key+" 2", "OK"); time.Since(began) > time.Second {
+			s.t.Errorf("the write takes %v", time.Since(began))
+		}
+		s.mustFault(s.t, "thaw eu2")
+	})
+}
+
 // Subscribers get every message and event once and in order, while a link is cut, relayed and healed.
 func TestMessagesCrossCutLink(t *testing.T) {
 	for _, faults := range []string{"cut n1|n2", "cut-one-way n1 n2", "cut-one-way n2 n1", "reset n1 n2; cut n1|n2"} {

@@ -63,6 +63,27 @@ func TestConfirmedSubscriptionMissesNothing(t *testing.T) {
 	})
 }
 
+// Beside the previous release too, a subscription that is confirmed without a connection misses nothing.
+func TestSubscriptionWithoutConnectionDuringUpgrade(t *testing.T) {
+	inClusterWith(t, Options{Seed: 1, Older: peer.Oldest}, threeNodes, func(c *Cluster, _ func(string, ...string) (any, error)) {
+		for i, from := range threeNodes {
+			succeed(t, c.AwaitSettled())
+			at := threeNodes[(i+1)%len(threeNodes)]
+			c.mustFault(t, "cut "+from+"|"+at)
+			time.Sleep(12 * time.Second) // the connections have ended
+			subscriber := newTracker(t, c, at, "SUBSCRIBE "+at)
+			publisher := newTracker(t, c, from, "PUBLISH "+at+" 1")
+			c.mustFault(t, "heal")
+			time.Sleep(5 * time.Second)
+			publisher.do("PUBLISH " + at + " 2")
+			time.Sleep(quiet)
+			if got := subscriber.takeMessages(); !slices.Equal(got, []string{"1", "2"}) {
+				t.Errorf("from %s to %s: the subscriber gets %q", from, at, got)
+			}
+		}
+	})
+}
+
 // Nobody waits for another site to learn of a subscription.
 func TestSubscriptionInAnotherSite(t *testing.T) {
 	inTwoSites(t, nil, func(s *siteRun) {
