@@ -76,13 +76,18 @@ func noteScope(j *job.Job) {
 	}
 }
 
-// addrModeAdvice is for an application that has used a lone Redis, and would now find a cluster.
+// addrModeAdvice is for an application that has used a lone Redis and would now find a cluster, or the reverse.
 func addrModeAdvice(j *job.Job) string {
-	if j.From.Cluster || j.From.SaysCluster || j.To.Product != endpoint.Dynaring || j.To.Cluster || !j.To.SaysCluster {
+	const effect = "so applications such as JuiceFS look for their keys under other names. "
+	switch wasCluster := j.From.Cluster || j.From.SaysCluster; {
+	case j.To.Product != endpoint.Dynaring || j.To.Cluster || j.To.SaysCluster == wasCluster:
 		return ""
+	case wasCluster:
+		return "The source reports a cluster, but the target reports cluster_enabled:0, " + effect +
+			"Give them and cluster clients --cluster-addr, or start all nodes with --addr-mode both before you switch."
 	}
-	return "The source is no cluster, but the target reports cluster_enabled:1, so applications such as JuiceFS look for " +
-		"their keys under other names. Start all nodes with --addr-mode standalone before you switch."
+	return "The source is no cluster, but the target reports cluster_enabled:1, " + effect +
+		"Start all nodes with --addr-mode standalone before you switch."
 }
 
 func prepareJob(ctx context.Context, o options, status *job.Status) (*job.Job, error) {

@@ -1,6 +1,7 @@
 package dbcopy
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
@@ -18,8 +19,14 @@ func TestAddrModeAdvice(t *testing.T) {
 	}
 	for from, source := range ends {
 		for to, target := range ends {
-			want := (from == "redis" || from == "standalone") && to == "addr"
-			if got := addrModeAdvice(&job.Job{From: source, To: target}); (got != "") != want {
+			want := ""
+			switch wasAlone := from == "redis" || from == "standalone"; {
+			case wasAlone && to == "addr":
+				want = "--addr-mode standalone"
+			case !wasAlone && to == "standalone":
+				want = "--addr-mode both"
+			}
+			if got := addrModeAdvice(&job.Job{From: source, To: target}); (got == "") != (want == "") || !strings.Contains(got, want) {
 				t.Errorf("from %s to %s: %q", from, to, got)
 			}
 		}
