@@ -99,7 +99,7 @@ func TestTools(t *testing.T) {
 			prints: append([]string{"Cluster has 3 master nodes"}, done...)},
 		{args: []string{cli, "--cluster", "check", fmt.Sprint("127.0.0.1:", c.n(2).port+3000)}, prints: []string{
 			"[OK] All nodes agree about slots configuration.", "[OK] All 16384 slots covered.", "in 3 masters."}},
-		{args: []string{cli, "--cluster", "info", fmt.Sprint("127.0.0.1:", c.n(3).port)}, prints: []string{"in 3 masters."}},
+		{args: []string{cli, "--cluster", "info", c.n(3).clusterAddr()}, prints: []string{"in 3 masters."}},
 		{args: []string{cli, "--cluster", "call", fmt.Sprint("127.0.0.1:", c.n(1).port+3000), "PING"}, prints: []string{
 			fmt.Sprintf("%d: PONG", c.n(1).port+3000), fmt.Sprintf("%d: PONG", c.n(2).port+3000), fmt.Sprintf("%d: PONG", c.n(3).port+3000)}},
 	} {
