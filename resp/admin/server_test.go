@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp"
@@ -42,7 +43,7 @@ func (n *fakeNode) SiteRing() *ring.Ring { return nil }
 
 func (n *fakeNode) Upgraded(peer.Version) bool { return true }
 
-func (n *fakeNode) Count(_ context.Context, _ int, _ uint8, in ...ring.Range) (k wire.KeyCount, err error) {
+func (n *fakeNode) Count(_ context.Context, _ quorum.ScanQuorum, _ uint8, in ...ring.Range) (k wire.KeyCount, err error) {
 	n.counts++
 	n.now.Add(n.took.Load())
 	if len(in) == 0 {
@@ -91,6 +92,7 @@ type noFeed struct{}
 
 func (noFeed) HasSlot(uint16) bool                              { return true }
 func (noFeed) Subscribe()                                       {}
+func (noFeed) HasSubscribers() bool                             { return false }
 func (noFeed) Events() wire.Events                              { return 0 }
 func (noFeed) Report(*wire.ChangeBatch) (heard <-chan struct{}) { return nil }
 

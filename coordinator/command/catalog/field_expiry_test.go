@@ -74,7 +74,7 @@ func TestEventsOfExpiredFields(t *testing.T) {
 		{[]string{expiring}, "hdel k a", "", "hexpired del"},
 		{[]string{expiring}, "hset k b 1", "hexpired del new hset", ""},
 		{[]string{expiring}, "sadd k m", "hexpired del new sadd", ""},
-		{[]string{expiring, "PEXPIRE k 20"}, "hset k a 1", "new hset", ""},
+		{[]string{expiring, "PEXPIRE k 20"}, "hset k a 1", "expired new hset", ""},
 	} {
 		k := newKey(t, 10, 1000)
 		for _, line := range c.before {
