@@ -137,3 +137,32 @@ func TestReplicateReportsShadowedWrites(t *testing.T) {
 		})
 	}
 }
+
+// A commit is announced when only its leader lacks the write. At a lone node, reads that no leader orders wait for the commit instead.
+func TestAnnouncedWriteIsFound(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		bubble(t, nodes, Options{}, func(r *rig) {
+			n, found := r.nodes[r.list("k").Owners[nodes-1]], make(chan bool, 2)
+			prepared := r.prepare(n, "", "k")
+			prepared[0].OnCopied = func(isComplete bool) {
+				if leaderHolds := r.nodes[r.list("k").Owners[0]].holds("k") != nil; !isComplete || leaderHolds {
+					t.Errorf("%d nodes: the copies are complete: %t, and the leader has one: %t", nodes, isComplete, leaderHolds)
+				}
+				go func() {
+					count, err := n.Count(context.Background(), quorum.ScanQuorum{}, 0)
+					found <- err == nil && count.Live == 1
+				}()
+				go func() {
+					reads := []quorum.Read{{Key: key("k")}}
+					n.Coordinator.Read(context.Background(), quorum.Request{}, reads)
+					found <- reads[0].Cell != nil
+				}()
+				time.Sleep(route.PollInterval)
+			}
+			<-n.Replicate(context.Background(), route.Quorum{}, prepared).Idle
+			if first, second := <-found, <-found; !first || !second {
+				t.Errorf("%d nodes: a read has missed the write", nodes)
+			}
+		})
+	}
+}

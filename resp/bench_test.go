@@ -32,6 +32,8 @@ func (n *nothing) Coalescer() coordinator.BatchRunner { return n }
 
 func (n *nothing) IsOrdered(uint16, command.Class, route.Quorum) bool { return false }
 
+func (n *nothing) MayAnnounce(route.Quorum) bool { return false }
+
 func (n *nothing) Route(uint16, command.Class) (string, error) { return "", nil }
 
 func (n *nothing) Read(_ context.Context, _ quorum.Request, ops []quorum.Read) {

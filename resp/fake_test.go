@@ -137,6 +137,8 @@ func (n *fakeNode) OwnerSet(uint16) int { return 0 }
 
 func (n *fakeNode) IsOrdered(uint16, command.Class, route.Quorum) bool { return false }
 
+func (n *fakeNode) MayAnnounce(route.Quorum) bool { return false }
+
 func (n *fakeNode) Route(slot uint16, class command.Class) (string, error) {
 	owner := n.nodes[int(slot)%len(n.nodes)].name
 	if n.owner != nil {

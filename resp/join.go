@@ -136,7 +136,7 @@ func (j *join) completeOptions(o *txn.Options) {
 		o.Workspace, o.MergeBytes, o.Fetch = true, bytes, j.keysElsewhere()
 	}
 	if j.publishesEarly = mayPublish && j.plan.Order == plan.Strict && j.b.mayPostponeStart(); j.publishesEarly {
-		o.OnDecided = j.messages.startOvertaken
+		o.Announcements = j.messages.announcements
 	}
 }
 
@@ -168,8 +168,12 @@ func (j *join) execute(t *txn.Txn) error {
 	}
 	x, began := b.newExecution(t, len(j.links)), time.Now()
 	for _, l := range j.links {
+		published := len(j.messages.all)
 		if err := j.addLink(x, l); err != nil {
 			return err
+		}
+		if len(j.messages.all) > published {
+			j.messages.links = append(j.messages.links, l)
 		}
 		if !t.IsMerged() {
 			t.Thaw()

@@ -1,19 +1,25 @@
 package resp
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/dynaring/dynaring/coordinator/plan"
+	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // This file keeps the messages of a join in their place among its writes (invariant: pipeline order). A message that other
-// commands follow is published at the commit point. No client can see a later write before then, and a subscriber that reads
-// an earlier write waits for the commit. The other messages are published after the commit.
+// commands follow is published just before the leaders commit. No ordered read shows a later write before then, and a
+// subscriber finds the earlier ones (coordinator/quorum/announce.go). The other messages are published after the commit.
 
 // messages are the steps of an attempt that publish.
 type messages struct {
-	all       []starter
-	overtaken int // how many of all have a later command
+	all       []txn.Announcement
+	links     []link // that have published
+	overtaken int    // how many of all have a later command
 }
 
 // add returns a stepAfterCalls that may also be started before it is answered.
@@ -26,19 +32,23 @@ func (m *messages) add(st step) step {
 
 func (m *messages) noteLaterCommand() { m.overtaken = len(m.all) }
 
-// startOvertaken is [txn.Options.OnDecided].
-func (m *messages) startOvertaken() (wait func()) {
-	for _, start := range m.all[:m.overtaken] {
-		start()
-	}
-	return func() {
-		for _, start := range m.all[:m.overtaken] {
-			start()()
-		}
-	}
-}
+// announcements is [txn.Options.Announcements].
+func (m *messages) announcements() []txn.Announcement { return m.all[:m.overtaken] }
 
 // mustPublishNow reports whether an attempt has to end with a script's message, which cannot wait for later commands.
 func (j *join) mustPublishNow() bool {
 	return len(j.messages.all) > 0 && j.plan.Order == plan.Strict && !j.publishesEarly
+}
+
+// followsMessage reports whether the step at some index follows a message that may have a subscriber.
+func (j *join) followsMessage(at int) bool {
+	return slices.ContainsFunc(j.messages.links, func(l link) bool { return l.at < at && slices.ContainsFunc(l.commands, j.b.mayBeHeard) })
+}
+
+// mayBeHeard reports whether a command may publish to a subscriber.
+func (b *batch) mayBeHeard(c dispatch.Invocation) bool {
+	if c.Command.Name == "publish" {
+		return b.Server.Hub.CountReceivers(output.Channel, c.Args[1], topology.PlainView) > 0
+	}
+	return c.Command.IsScript || c.Command.Start != nil
 }

@@ -17,13 +17,16 @@ const minUnlockedRead = 10 * time.Millisecond
 
 // readUnlocked is [txn.Options.OnPrepared]. A read may wait for another join, which waits for this one. So it gives up soon.
 func (j *join) readUnlocked(prepareTook time.Duration) error {
-	reader, reads := j.b.newPipeline(), map[int]step{}
+	reader, reads, last := j.b.newPipeline(), map[int]step{}, 0
 	for i, links := 0, j.links; i < j.done; i++ {
 		if st := j.steps[i]; len(links) > 0 && links[0].at == i {
 			links = links[1:]
 		} else if st.hasCalls() {
-			reads[i] = j.b.addCalls(reader, st)
+			reads[i], last = j.b.addCalls(reader, st), i
 		}
+	}
+	if j.followsMessage(last) { // only a lock keeps its value until that is sent
+		return txn.ErrContended
 	}
 	isComplete, ctx := make(chan bool, 1), j.b.Context
 	j.reading.Go(func() {

@@ -126,6 +126,7 @@ func (sc *Scanner) count(ctx context.Context, q quorum.ScanQuorum, what wire.Cou
 		ctx, cancel = context.WithTimeout(ctx, countTimeout)
 		defer cancel()
 	}
+	sc.quorums.AwaitAnnounced(ctx)
 	for failed := (time.Time{}); ; v = sc.router.View() {
 		k := counter{sc: sc, v: &v, quorum: q, what: what}
 		if err = k.countRanges(ctx, orAllSlots(in)); err == nil {

@@ -19,7 +19,7 @@
 //	              [Leader.Overwrite]: so is a SET, without that read
 //	onephase.go   [Leader.Commit]: a transaction of one slot; confirm.go keeps it whole until a second node has it
 //	prepare.go    [Leader.Prepare]: the first phase of two-phase commit, which replicates nothing
-//	twophase.go   [Quorums.Replicate]: its second phase, which is steps 3 and 4
+//	twophase.go   [Quorums.Replicate]: its second phase, which is steps 3 and 4; announce.go gives messages a place in it
 //
 // # The get
 //

@@ -26,6 +26,9 @@ type Prepared struct {
 	Commit func(done func(error))
 	// OnSent is called once all copies of the whole transaction are on their way. It may be nil.
 	OnSent func()
+	// OnCopied, if the first Prepared has it, is called before any leader commits: see announce.go. isComplete says that all other
+	// owners have stored their copies.
+	OnCopied func(isComplete bool)
 
 	optional bool // the quorum need not include the leader, which holds no locks: see Relay
 }
@@ -91,6 +94,10 @@ func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []
 		extra += wire.StoreTime(prepared[i].Cells)
 	}
 	legs := c.startCommit(extra)
+	announces := len(prepared) > 0 && prepared[0].OnCopied != nil
+	if announces {
+		c.onProgress = c.Wake
+	}
 	if staged {
 		// A leader unlocks its slots once it has stored its copy. Writes that have waited for
 		// these locks must not reach the other owners while they are still staging the rows of
@@ -99,10 +106,15 @@ func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []
 			l.deadline = c.Last
 		}
 		c.sendCoalesced(legs)
-		c.awaitLegs(ctx, legs)
-		c.commitAtLeaders(prepared)
-	} else {
-		c.commitAtLeaders(prepared)
+		c.awaitLegs(ctx, legs, route.Status.IsReachable)
+	} else if announces {
+		c.sendCoalesced(legs)
+		c.awaitLegs(ctx, legs, isWell)
+	}
+	if announces {
+		defer c.announce(legs, prepared[0].OnCopied)()
+	}
+	if c.commitAtLeaders(prepared); !staged && !announces {
 		c.sendCoalesced(legs)
 	}
 	if len(prepared) > 0 && prepared[0].OnSent != nil {
@@ -124,7 +136,7 @@ func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []
 	}
 	ok := c.metAllQuorums()
 	if !ok { // a lost leader decides that at once, but the other owners have yet to report their shadowed keys
-		c.awaitLegs(ctx, legs)
+		c.awaitLegs(ctx, legs, route.Status.IsReachable)
 	}
 	revoked := false
 	for g := 0; ok && g < len(c.groups) && prepared[0].NeedsOwners; g++ {
@@ -262,14 +274,14 @@ func (c *commit) holdFor(legs []*writeLeg) {
 	}
 }
 
-// awaitLegs waits until the nodes of legs have answered or are down, or the time is over. The
+// awaitLegs waits until the nodes of legs have answered or are no longer awaited, or the time is over. The
 // time limits of the request then begin anew.
-func (c *commit) awaitLegs(ctx context.Context, legs []*writeLeg) {
+func (c *commit) awaitLegs(ctx context.Context, legs []*writeLeg, isAwaited func(route.Status) bool) {
 	isOpen := func(l *writeLeg) bool {
 		c.Mu.Lock()
 		open := l.unanswered > 0
 		c.Mu.Unlock()
-		return open && c.q.router.Status(l.node).IsReachable()
+		return open && isAwaited(c.q.router.Status(l.node))
 	}
 	for slices.ContainsFunc(legs, isOpen) && time.Now().Before(c.Last) && ctx.Err() == nil {
 		c.Sleep(ctx, time.Now().Add(route.PollInterval))

@@ -65,37 +65,68 @@ func (t *Txn) runJoined(body func(*Txn) error) error {
 	return err
 }
 
+// unlockBeforeNextTry waits a moment for the leaders to release the locks. The next try-lock could overtake the abort, and would take
+// these locks for contention.
+func (t *twoPhase) unlockBeforeNextTry() {
+	var answers []<-chan struct{}
+	for _, l := range t.leadersWhere(func(l *leader) bool { return l.asked }) {
+		if answer := t.abortAtLeader(l); answer != nil {
+			answers = append(answers, answer)
+		}
+	}
+	late := time.After(route.PollInterval)
+	for _, answer := range answers {
+		select {
+		case <-answer:
+		case <-late:
+			return
+		}
+	}
+}
+
 // MayJoinFewer reports whether a joined pipeline that has failed with err might succeed with fewer commands.
 func MayJoinFewer(err error) bool {
 	return err == route.ErrBusy || err == ErrTooLarge || err == errHugeReply || budget.IsRefusal(err)
 }
 
-// announceDecision runs Options.OnDecided. What that sends is safe only if readers wait for the prepared keys, so no member may be failing.
-func (t *twoPhase) announceDecision() {
+// reportPrepared runs Options.OnPrepared.
+func (t *twoPhase) reportPrepared() error {
+	if t.opts.OnPrepared == nil {
+		return nil
+	}
+	return t.opts.OnPrepared(time.Since(t.began))
+}
+
+// announceCopied is [quorum.Prepared.OnCopied].
+func (t *twoPhase) announceCopied(isComplete bool) {
+	if isComplete {
+		t.announce()
+	}
+	t.unlockReaders()
+}
+
+// announce sends Options.Announcements. That is safe only if readers wait for the prepared keys, so no member may be failing.
+func (t *twoPhase) announce() {
 	isUnwell := func(s route.Status) bool { return !s.Health().IsWell() }
-	if t.opts.OnDecided != nil && !t.m.router.AnyStatus(t.m.router.Ring().Names(), isUnwell) {
-		t.opts.OnDecided()()
+	all := t.opts.announcements()
+	if len(all) == 0 || t.m.router.AnyStatus(t.m.router.Ring().Names(), isUnwell) {
+		return
+	}
+	waits := make([]func() any, len(all))
+	for i, start := range all {
+		waits[i] = start()
+	}
+	for _, wait := range waits {
+		wait()
 	}
 }
 
-// startAll returns the OnDecided of a merged commit; nil: no member has one. members may change until it is called.
-func startAll(members *[]*member) func() (wait func()) {
-	if !slices.ContainsFunc(*members, func(m *member) bool { return m.t.opts.OnDecided != nil }) {
-		return nil
+// announcementsOf returns the Announcements of a merged commit.
+func announcementsOf(members []*member) (all []Announcement) {
+	for _, m := range members {
+		all = append(all, m.t.opts.announcements()...)
 	}
-	return func() func() {
-		var waits []func()
-		for _, m := range *members {
-			if m.t.opts.OnDecided != nil {
-				waits = append(waits, m.t.opts.OnDecided())
-			}
-		}
-		return func() {
-			for _, wait := range waits {
-				wait()
-			}
-		}
-	}
+	return all
 }
 
 // contention has the time of each slot's last conflict, in Unix ms. The times wrap around.

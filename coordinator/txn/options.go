@@ -115,14 +115,14 @@ type Options struct {
 	Busy BusyPolicy
 	// Hidden is set if no client has asked for the transaction (hidden.go).
 	Hidden Hidden
-	// Suspects are the slots that count as contended if a JoinedPipeline finds a lock taken; nil: all.
+	// Suspects are the slots that count as contended if a JoinedPipeline finds a lock taken; nil: all. It then tries the others.
 	Suspects []uint16
 	// OnPrepared is called when all writes are prepared, with the time that this has taken. Its error aborts the transaction.
 	// It needs TryLock.
 	OnPrepared func(took time.Duration) error
-	// OnDecided starts work that has to come after the commit point, and before any write shows. The commit waits for it.
-	// Beside a failure it is not called.
-	OnDecided func() (wait func())
+	// Announcements returns what has to be sent when no read can miss the writes any more, and before an ordered read shows one.
+	// They need [quorum.Quorums.MayAnnounce], and beside a failure they are not started.
+	Announcements func() []Announcement
 	// Held is the memory that the caller takes for the transaction, as package budget counts it.
 	Held int
 
@@ -163,6 +163,17 @@ type Options struct {
 
 	sharesSlot bool   // all of the Merged transactions want one slot
 	onSent     func() // is called when a commit has sent its writes; may be nil
+}
+
+// Announcement starts sending a message. The commit waits for it.
+type Announcement = func() (wait func() any)
+
+// announcements returns the Announcements of the current attempt.
+func (o *Options) announcements() []Announcement {
+	if o.Announcements == nil {
+		return nil
+	}
+	return o.Announcements()
 }
 
 // isOptional reports whether the transaction joins work that can also run apart.

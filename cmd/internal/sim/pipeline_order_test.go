@@ -187,3 +187,99 @@ func TestOrderedWritesBesideAFault(t *testing.T) {
 		})
 	}
 }
+
+// A subscriber finds the write before a message also with the reads that wait for no leader.
+func TestMessageFollowsItsDataForAllReads(t *testing.T) {
+	for _, nodes := range []int{1, 2, 3, 5} {
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			inSite(t, nodes, nil, func(s *siteRun) {
+				succeed(s.t, s.AwaitSettled())
+				last := s.Names()[nodes-1]
+				for _, node := range s.Names()[1:] { // a commit takes long, and a read does not
+					s.Net.SetDelay("eu1", node, 10*maxDelay, 10*maxDelay)
+				}
+				subscriber, reader := newTracker(s.t, s.Cluster, last), s.client(last)
+				subscriber.do("SUBSCRIBE news")
+				publisher := s.newClient("eu1")
+				defer publisher.Close()
+				for round := range 16 {
+					key := fmt.Sprint("data", round)
+					var publishing sync.WaitGroup
+					publishing.Go(func() { s.numbers(publisher, 1, "SET "+key+" found;PUBLISH news m;SET a 1;SET b 1;SET c 1") })
+					for len(subscriber.takeMessages()) == 0 && !s.t.Failed() {
+						time.Sleep(minDelay / 10)
+					}
+					read := [][2]string{{"KEYS " + key, key}, {"SCAN 0 COUNT 1000 MATCH " + key, key}, {"DGET " + key, "found"}, {"DBSIZE", fmt.Sprint(round + 4)}}[round%4]
+					if got, err := pipeline(reader, 1, read[0]); err != nil || !strings.Contains(got[0], read[1]) {
+						s.t.Errorf("after its message, %s has missed %s: %q, %v", read[0], key, got, err)
+					}
+					publishing.Wait()
+				}
+			})
+		})
+	}
+}
+
+// besideLockedConfig runs a test in which joins cannot lock the key config, and so read it and their other keys without locks.
+// The nodes are so far apart that they have much time for these reads.
+func besideLockedConfig(t *testing.T, test func(*siteRun)) {
+	inSite(t, 3, nil, func(s *siteRun) {
+		succeed(s.t, s.AwaitSettled())
+		for i, node := range s.Names() {
+			s.Net.SetDelay(node, s.Names()[(i+1)%3], 10*maxDelay, 10*maxDelay)
+		}
+		defer s.keepSending("eu3", 1, "MULTI;GET config;GET c1;GET c2;GET c3;GET c4;EXEC")()
+		test(s)
+	})
+}
+
+// Each of two joins writes a key, and then reads that of the other without a lock. They cannot both miss the other's write,
+// however long they wait for each other.
+func TestUnlockedReadsWaitForEachOther(t *testing.T) {
+	besideLockedConfig(t, func(s *siteRun) {
+		clients := []*Client{s.client("eu1"), s.client("eu2")}
+		for round := range 30 {
+			var saw [2]int
+			var running sync.WaitGroup
+			for own, c := range clients {
+				text := fmt.Sprintf("INCR k%d:%d;GET k%d:%[2]d;GET config;INCR a%[1]d:%[2]d;INCR b%[1]d:%[2]d;INCR c%[1]d:%[2]d;INCR d%[1]d:%[2]d", own, round, 1-own)
+				running.Go(func() { saw[own] = s.numbers(c, 1, text)[1] })
+			}
+			if running.Wait(); saw == [2]int{} {
+				s.t.Fatalf("in round %d the joins have missed each other", round)
+			}
+		}
+	})
+}
+
+// A read behind a message sees the writes that other clients have announced before that message.
+func TestJoinedReadFollowsItsMessage(t *testing.T) {
+	besideLockedConfig(t, func(s *siteRun) {
+		subscriber := newTracker(s.t, s.Cluster, "eu1")
+		subscriber.do("SUBSCRIBE news")
+		var saw []int
+		join := func(c *Client, round int) {
+			text := fmt.Sprintf("SET a%d 1;PUBLISH news join;GET flag%d;GET config;SET b%[1]d 1;SET c%[1]d 1;SET d%[1]d 1;SET e%[1]d 1;SET f%[1]d 1", round, round%4)
+			saw = append(saw, s.numbers(c, 1, text)[2])
+		}
+		racers := []racer{{"eu1", join}}
+		for i := range 4 {
+			racers = append(racers, racer{"eu2", func(c *Client, round int) {
+				s.numbers(c, 1, fmt.Sprintf("SET flag%d %d;PUBLISH news %[1]d=%[2]d", i, round))
+				time.Sleep(20 * maxDelay)
+			}})
+		}
+		s.race(5*time.Second, racers...)
+		announced, round := map[string]int{}, 0
+		for _, message := range subscriber.takeMessages() {
+			if flag, value, ok := strings.Cut(message, "="); ok {
+				announced[flag], _ = strconv.Atoi(value)
+			} else if round++; saw[round-1] < announced[fmt.Sprint(round%4)] {
+				s.t.Errorf("round %d has read %d behind its message, which has followed that of %d", round, saw[round-1], announced[fmt.Sprint(round%4)])
+			}
+		}
+		if round != len(saw) {
+			s.t.Errorf("%d pipelines have sent %d messages", len(saw), round)
+		}
+	})
+}
