@@ -50,6 +50,7 @@
 //	flush*.go      FLUSHDB and FLUSHALL; share.go has other commands wait for them
 //	multikey.go    RENAME, SMOVE and the like, composed of single-key commands
 //	pagedcopy.go   RENAME, COPY and MOVE of a key that no request has the memory for; postponed_copy.go has them in a transaction
+//	staging.go     RESTORE of such a key
 //	waiter.go      a blocked client; wait_turn.go keeps its place in the order, wait_probe.go avoids
 //	               work for idle ones
 //

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/coordinator/dblock"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -24,6 +25,8 @@ const (
 	intentPatience = txn.LockLease
 	// remotePatience is the same for an intent of another site, whose steps may only be late.
 	remotePatience = time.Minute
+	// stagingPatience is the same for a staging key that is being filled. Giving that up fails its command.
+	stagingPatience = 15 * time.Second
 )
 
 const (
@@ -84,36 +87,62 @@ func (p *Pipeline) runWithoutIntent(ctx context.Context, c *command.Call) (sum c
 // It may be called concurrently.
 func (p *Pipeline) Finish(ctx context.Context, k wire.Key) error {
 	steps := p.sibling()
-	i, err := steps.awaitStandstill(ctx, k)
+	share := dblock.Share{Table: p.Share.Table}
+	defer share.Release()
+	i, err := steps.awaitStandstill(ctx, k, &share)
 	switch {
 	case err != nil || !i.IsPending():
 	case command.IsCopy(&i):
 		err = steps.takeOverCopy(ctx, &i)
+	case command.IsStaging(&i):
+		_, err = steps.Ask(ctx, command.AbandonRequest(k, &i))
 	default:
 		_, err = steps.finishTrim(ctx, k, i)
 	}
 	return err
 }
 
-// awaitStandstill returns the intent of a key once it is done, or has not advanced for too long.
-func (p *Pipeline) awaitStandstill(ctx context.Context, k wire.Key) (version.Intent, error) {
+// awaitStandstill returns the intent of a key once it is done, or has not advanced for too long. It adds the databases
+// of a copy to share, as the client's node has them: pages that were stored during a flush would outlive it.
+func (p *Pipeline) awaitStandstill(ctx context.Context, k wire.Key, share *dblock.Share) (version.Intent, error) {
 	var last version.Intent
 	for since := time.Now(); ; {
 		i, progress, err := p.progressOf(ctx, k)
+		if err == nil && command.IsCopy(&i) {
+			err = p.shareWithCopy(ctx, &i, share)
+		}
 		if progress.Compare(&last) != 0 {
 			last, since = progress, time.Now()
 		}
-		patience := intentPatience
-		if i.Site != p.Env.SiteName() {
-			patience = remotePatience
-		}
-		if err != nil || !i.IsPending() || time.Since(since) >= patience {
+		if err != nil || !i.IsPending() || time.Since(since) >= p.patienceWith(&i) {
 			return i, err
 		}
 		if err := wakeup.Sleep(ctx, intentPatience/4); err != nil {
 			return i, err
 		}
 	}
+}
+
+func (p *Pipeline) shareWithCopy(ctx context.Context, i *version.Intent, share *dblock.Share) error {
+	pages, err := p.Env.ResumeCopy(i)
+	if err != nil {
+		return err
+	}
+	var dbs dblock.Set
+	for _, k := range pages.Keys() {
+		dbs.Add(k.DB)
+	}
+	return share.Use(ctx, dbs)
+}
+
+func (p *Pipeline) patienceWith(i *version.Intent) time.Duration {
+	switch {
+	case i.Site != p.Env.SiteName():
+		return remotePatience
+	case command.IsStaging(i) && !command.IsCopy(i):
+		return stagingPatience
+	}
+	return intentPatience
 }
 
 // progressOf returns the intent of a key, and the one that advances with its command: for a copy, that of the destination.

@@ -52,6 +52,8 @@ type Command struct {
 	ComposesOneWrite bool
 	// StepHandler runs a part of a range removal that is too large for one write. It is optional.
 	StepHandler StepHandler
+	// NewValue returns what a call with Stages stores, if it runs at a Unix time in ms (staging.go). It is optional.
+	NewValue func(c *Call, now int64) (NewValue, error)
 	// ChunkHandler streams the reply from a snapshot if too much would have to be loaded for
 	// Handler. It is optional.
 	ChunkHandler func(f Snapshot, c *Call) (Sequence, error)

@@ -84,6 +84,7 @@ type KeyState struct {
 func InspectRequest(k wire.Key) Request { return Request{k.DB, [][]byte{[]byte(Inspect), k.Key}} }
 
 func inspect(tx *Tx, _ *Call) Reply {
+	tx.ShowStaged()
 	intent := tx.cell.Intent()
 	kind, exists := tx.Kind()
 	_, hasFields := tx.cell.View(0)

@@ -94,7 +94,7 @@ var internalCommands = []Command{
 		Class: RMW, Needs: headFirst, NeedsBytes: NoBytes, Handler: trim, publishesNothing: true, IgnoresIntent: true,
 	},
 	{
-		Spec: spec.Spec{Name: Mark, Arity: 8}, Internal: true,
+		Spec: spec.Spec{Name: Mark, Arity: 9}, Internal: true,
 		Class: RMW, NeedsBytes: NoBytes, Handler: mark, Event: eventOfMark, IgnoresIntent: true,
 	},
 	{

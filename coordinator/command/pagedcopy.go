@@ -24,6 +24,7 @@ type PagedCopy struct {
 	// Source and Destination are the keys as they were last seen.
 	Source, Destination KeyState
 	progress            copyProgress
+	stagedExpiry        []byte // for Begin, if the source is a staging key (staging.go)
 }
 
 // The keys of a command with CopiesKey.
@@ -49,7 +50,7 @@ const copyHeader = 5
 
 // IsCopy reports whether a pending intent is that of a PagedCopy.
 func IsCopy(i *version.Intent) bool {
-	return len(i.Rest) > copyHeader && slices.Contains([]string{readableSource, movedSource, destination}, string(i.Rest[0]))
+	return len(i.Rest) > copyHeader && slices.Contains([]string{readableSource, movedSource, stagedSource, destination}, string(i.Rest[0]))
 }
 
 // Paged returns the paged run of a command with CopiesKey.
@@ -58,13 +59,20 @@ func (a *CrossSlot) Paged() *PagedCopy { return &PagedCopy{command: a} }
 // ResumeCopy returns the copy that an intent belongs to.
 func (env *Env) ResumeCopy(i *version.Intent) (*PagedCopy, error) {
 	db, args := i.Rest[copyHeader-1], i.Rest[copyHeader:]
-	cmd := env.Commands.Find(args)
-	if cmd == nil || !cmd.CopiesKey || len(db) != 1 {
+	if len(db) != 1 {
+		return nil, ErrSyntax
+	}
+	return env.planCopy(Request{db[0], args})
+}
+
+func (env *Env) planCopy(req Request) (*PagedCopy, error) {
+	cmd := env.Commands.Find(req.Args)
+	if cmd == nil || !cmd.CopiesKey {
 		return nil, ErrSyntax
 	}
 	all := *env
 	all.Databases, all.Cluster = 1<<8, false // the client's node has checked the command by its own settings
-	plan, err := all.PlanCrossSlot(cmd, Request{db[0], args})
+	plan, err := all.PlanCrossSlot(cmd, req)
 	return plan.Paged(), err
 }
 
@@ -128,15 +136,17 @@ func (p *PagedCopy) HasPages() bool { return p.Source.Exists && p.Source.Kind !=
 // Begin returns the ID of the copy, and the writes of the transaction that commits it. isAlone says that the transaction
 // has no other command.
 func (p *PagedCopy) Begin(isAlone bool) (id uint64, writes []Request) {
-	c, role := &p.command.call, readableSource
-	if p.Moves() && !isAlone {
-		role = movedSource
+	c, source := &p.command.call, p.rest(readableSource, copyProgress{})
+	if p.isStaged() {
+		source[0], source[stagedExpiry] = []byte(stagedSource), p.stagedExpiry
+	} else if p.Moves() && !isAlone {
+		source[0] = []byte(movedSource)
 	}
 	id = newIntentID(c.Env.Now().UnixMilli(), max(p.Source.Intent.ID, p.Destination.Intent.ID))
 	first := version.Intent{ID: id, Site: c.Env.SiteName()}
 	return id, []Request{
-		p.mark(copySource, markArgs{next: first.Next(p.rest(role, copyProgress{}))}),
-		p.mark(copyDestination, markArgs{next: first.Next(p.rest(destination, copyProgress{}))}),
+		p.mark(copySource, markArgs{next: first.Next(source)}),
+		p.mark(copyDestination, markArgs{next: first.Next(p.rest(destination, copyProgress{})), room: p.Source.Size}),
 	}
 }
 
@@ -178,6 +188,9 @@ func (p *PagedCopy) Stored(intent *Reply) {
 
 // Commit returns the writes of the transaction that ends a complete copy.
 func (p *PagedCopy) Commit() []Request {
+	if p.isStaged() {
+		return p.commitStaged()
+	}
 	c := &p.command.call
 	source := markArgs{next: p.Source.Intent.Next(nil), watch: p.progress.watch}
 	if p.Moves() {
@@ -228,7 +241,7 @@ func ParseStoreArgs(args [][]byte) (a StoreArgs, err error) {
 	var hasWas, hasNext bool
 	a.Was, hasWas = version.ParseIntent(args[2])
 	a.Next, hasNext = version.ParseIntent(args[3])
-	if k := args[4]; !hasWas || !hasNext || !IsCopy(&a.Next) || len(k) != 1 || k[0] == byte(version.String) || k[0] > byte(version.LastKind) {
+	if k := args[4]; !hasWas || !hasNext || !IsCopy(&a.Next) && !IsStaging(&a.Next) || len(k) != 1 || k[0] == byte(version.String) || k[0] > byte(version.LastKind) {
 		return a, ErrSyntax
 	}
 	a.Kind = version.Kind(args[4][0])
@@ -243,6 +256,7 @@ type markArgs struct {
 	action byte   // what else it does; 0: nothing
 	expiry int64
 	event  string
+	room   int64 // how many bytes are going to replace the key's value
 }
 
 // The actions of a [Mark].
@@ -256,7 +270,11 @@ func (p *PagedCopy) mark(key int, a markArgs) Request {
 	if key == copyDestination {
 		was = &p.Destination.Intent
 	}
-	return request(Mark, p.command.keys[key], was.Append(nil), a.next.Append(nil), a.watch, []byte{a.action}, strconv.AppendInt(nil, a.expiry, 10), []byte(a.event))
+	return markRequest(p.command.keys[key], was, a)
+}
+
+func markRequest(k wire.Key, was *version.Intent, a markArgs) Request {
+	return request(Mark, k, was.Append(nil), a.next.Append(nil), a.watch, []byte{a.action}, strconv.AppendInt(nil, a.expiry, 10), []byte(a.event), strconv.AppendInt(nil, a.room, 10))
 }
 
 // mark handles [Mark].
@@ -265,8 +283,9 @@ func mark(tx *Tx, c *Call) Reply {
 	next, hasNext := version.ParseIntent(c.Args[3])
 	watch, action := c.Args[4], c.Args[5]
 	expiry, isNumber := codec.ParseInteger(c.Args[6])
+	room, hasRoom := codec.ParseInteger(c.Args[8])
 	switch {
-	case !hasWas || !hasNext || len(action) != 1 || !isNumber:
+	case !hasWas || !hasNext || len(action) != 1 || !isNumber || !hasRoom:
 		return tx.Fail(ErrSyntax)
 	case !tx.HasIntent(&was) || len(watch) > 0 && !bytes.Equal(watch, tx.WatchState()):
 		return tx.Fail(ErrChanged)
@@ -279,11 +298,21 @@ func mark(tx *Tx, c *Call) Reply {
 		tx.Edit(version.Edit{Kind: copied.Kind, Expires: true, Expiry: expiry, IgnoresExpiry: true, Intent: &next})
 	case action[0] == markDeletes:
 		return markDeleted(tx, c, next)
+	case tx.lacksRoom(room):
+		return tx.Fail(errNoRoomForCopy)
 	default:
 		tx.NoEvent = true
 		tx.SetIntent(next)
 	}
 	return OK()
+}
+
+const errNoRoomForCopy = Fault("ERR nothing was stored: the disk would fill up while this very large key replaces another: free disk space, or delete the destination first")
+
+// lacksRoom reports whether so many bytes would fill the disk after the first of them have replaced the key's value.
+func (tx *Tx) lacksRoom(bytes int64) bool {
+	stored, ok := tx.access.(*replica.CellTx)
+	return ok && bytes > 0 && tx.Exists() && stored.WouldFillDisk(uint64(bytes))
 }
 
 // markDeleted deletes a key, and ends its intent. If it may have too many counters for one write, the intent goes on to drain it.

@@ -32,7 +32,11 @@ var _ version.IndexSource = (*dryRun)(nil)
 // loadByDryRun returns the head with all fields that p's dry run reads.
 func (l *Loader) loadByDryRun(p *version.Projection) (version.Head, error) {
 	d := &dryRun{Loader: l, rows: budgetOf(p).meter(l.walk), countsLookups: p.Defers}
-	if v, ok := l.Head.View(l.Now); ok {
+	v, ok := l.Head.View(l.Now)
+	if !ok && p.IgnoresExpiry {
+		v, ok = l.Head.View(0)
+	}
+	if ok {
 		p.DryRun(v.WithSource(d))
 	}
 	if d.err != nil {

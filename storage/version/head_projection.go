@@ -48,6 +48,8 @@ type Projection struct {
 	// DryRun selects whatever it reads from the view. It may be called more than once, each
 	// time with a later state of the collection.
 	DryRun func(View)
+	// IgnoresExpiry gives DryRun the view of a collection that has expired, too.
+	IgnoresExpiry bool
 
 	// Limit bounds the bytes that a reader loads of a large collection; 0: no limit.
 	Limit int

@@ -67,6 +67,22 @@ func (p *Push) changes(m Mint, list View, replaces bool) []FieldChange {
 	return changes
 }
 
+// NewList yields the fields that a [Push] of values makes in an edit with Replace.
+func NewList(values [][]byte) iter.Seq[FieldChange] {
+	return func(yield func(FieldChange) bool) {
+		time, maker := (&Push{Values: values}).originByContent()
+		var at []byte
+		for _, value := range values {
+			if at = listpos.Right(at, time, maker); value == nil {
+				value = []byte{}
+			}
+			if !yield(FieldChange{Name: at, Value: value}) {
+				return
+			}
+		}
+	}
+}
+
 // originByContent returns the time and the writer for the positions of a whole new list. They
 // are a hash of its elements, so that a RESTORE or RENAME that is repeated at another node after
 // UNCERTAIN merges with the first attempt, instead of doubling the list. The time is long past, and

@@ -234,6 +234,44 @@ func TestLargeKeyOnFullDisks(t *testing.T) {
 	})
 }
 
+// A copy that would fill the disks midway is refused before it replaces anything.
+func TestLargeKeyOnDisksThatWouldFill(t *testing.T) {
+	inSite(t, 3, func(c *config.Config) { withLeastMemory(c); withMinFreeDisk(c) }, func(s *siteRun) {
+		s.want("eu1", "RPUSH live old", "")
+		s.growLarge("next")
+		for _, node := range s.Names() {
+			s.Node(node).Disk.SetFree(stallMinFree + 8<<20)
+		}
+		time.Sleep(2 * time.Second)
+		s.want("eu1", "SET small 1", "OK")
+		s.want("eu1", "RENAME next live", "-ERR nothing was stored")
+		s.want("eu2", "LRANGE live 0 -1", "[old]")
+		s.want("eu3", "LLEN next", fmt.Sprint("(integer) ", largeElements))
+	})
+}
+
+// A flush that comes while the cluster finishes the copy of a dead node leaves no key, and none closed.
+func TestLargeKeyIsFlushedAfterCrash(t *testing.T) {
+	inSite(t, 3, withLeastMemory, func(s *siteRun) {
+		s.want("eu1", "RPUSH live old", "")
+		s.growLarge("next")
+		owners, _ := s.ownersAndFallbacks("live")
+		leader, origin := owners[0], owners[2]
+		for _, node := range owners[:2] {
+			s.Net.SetDelay(origin, node, 40*time.Millisecond, 40*time.Millisecond)
+		}
+		var client sync.WaitGroup
+		client.Go(func() { s.want(origin, "RENAME next live", "no answer") })
+		s.awaitPendingIntents(leader, 2)
+		succeed(t, s.Crash(origin, false, 0))
+		client.Wait()
+		s.await(leader, "FLUSHDB", "OK")
+		s.want(leader, "EXISTS next live", "(integer) 0")
+		s.want(leader, "RPUSH live new", "(integer) 1")
+		s.want(leader, "KEYS *", "[live]")
+	})
+}
+
 // A node of 0.14.0 could not read an intent. Beside one, a removal still works, and a copy is refused before it begins.
 func TestLargeKeyBesideOlderNode(t *testing.T) {
 	o := Options{Seed: *simSeed, Older: peer.VersionIntents - 1, Configure: func(_ string, c *config.Config) { withLeastMemory(c) }}

@@ -1,10 +1,12 @@
 package datatype
 
 import (
+	"iter"
+	"math"
+
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/zset"
-	"math"
 )
 
 // This file converts between the fields of a cell and RDB values.
@@ -54,25 +56,35 @@ func dumpScoredMember(v *rdb.Value, name, value []byte, _ int64) {
 	v.Members, v.Scores = append(v.Members, name), append(v.Scores, score)
 }
 
-func restoreHash(e *version.Edit, v *rdb.Value) {
-	for i := 0; i < len(v.Pairs); i += 2 {
-		name := v.Pairs[i]
-		e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: v.Pairs[i+1], Expiry: v.FieldExpiry(i / 2), Siblings: v.FieldSiblings[string(name)]})
+// eachField yields what field returns for each element of a value.
+func eachField(v *rdb.Value, field func(i int) version.FieldChange) iter.Seq[version.FieldChange] {
+	return func(yield func(version.FieldChange) bool) {
+		for i := range v.Len() {
+			if !yield(field(i)) {
+				return
+			}
+		}
 	}
 }
 
-func restoreList(e *version.Edit, v *rdb.Value) { e.Push = &version.Push{Values: v.Elements} }
-
-func restoreSet(e *version.Edit, v *rdb.Value) {
-	for _, name := range v.Members {
-		e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: []byte{}})
-	}
+func restoreHash(v *rdb.Value) iter.Seq[version.FieldChange] {
+	return eachField(v, func(i int) version.FieldChange {
+		name := v.Pairs[2*i]
+		return version.FieldChange{Name: name, Value: v.Pairs[2*i+1], Expiry: v.FieldExpiry(i), Siblings: v.FieldSiblings[string(name)]}
+	})
 }
 
-func restoreSortedSet(e *version.Edit, v *rdb.Value) {
-	for i, name := range v.Members {
-		e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: zset.FormatScore(v.Scores[i]), Siblings: v.FieldSiblings[string(name)]})
-	}
+func restoreList(v *rdb.Value) iter.Seq[version.FieldChange] { return version.NewList(v.Elements) }
+
+func restoreSet(v *rdb.Value) iter.Seq[version.FieldChange] {
+	return eachField(v, func(i int) version.FieldChange { return version.FieldChange{Name: v.Members[i], Value: []byte{}} })
+}
+
+func restoreSortedSet(v *rdb.Value) iter.Seq[version.FieldChange] {
+	return eachField(v, func(i int) version.FieldChange {
+		name := v.Members[i]
+		return version.FieldChange{Name: name, Value: zset.FormatScore(v.Scores[i]), Siblings: v.FieldSiblings[string(name)]}
+	})
 }
 
 func copyFields(e *version.Edit, from version.View) { e.Changes, _ = from.Page(nil, math.MaxInt) }

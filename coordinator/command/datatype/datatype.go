@@ -2,6 +2,7 @@ package datatype
 
 import (
 	"fmt"
+	"iter"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/collectioncmd"
@@ -31,9 +32,10 @@ type Type struct {
 	DumpElement func(v *rdb.Value, name, value []byte, expiry int64)
 	// dumpMetadata sets what a value has besides its elements; it may be nil.
 	dumpMetadata func(v *rdb.Value, from version.View, now int64)
-	// Restore and Copy fill the edit that replaces a key.
-	Restore func(e *version.Edit, from *rdb.Value)
-	Copy    func(e *version.Edit, from version.View)
+	// Restore yields the fields of an RDB value.
+	Restore func(from *rdb.Value) iter.Seq[version.FieldChange]
+	// Copy fills the edit that replaces a key.
+	Copy func(e *version.Edit, from version.View)
 	// ExportPage and ImportPage convert the fields of a copy that takes several writes, if they cannot
 	// stay as they are. The one runs at the source, and the other at what the destination has so far.
 	ExportPage func(fields []version.FieldChange, from version.View) []version.FieldChange

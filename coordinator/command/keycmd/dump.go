@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/version"
@@ -47,7 +49,7 @@ var dumpCommands = []command.Command{
 			Summary: "Import a value exported by DUMP", Cost: spec.ValueSize,
 			Differs: "IDLETIME and FREQ have no effect without max-data",
 		},
-		Class: command.RMW, Parse: parseRestore, Handler: restore, Decompresses: true,
+		Class: command.RMW, Parse: parseRestore, Handler: restore, NewValue: restoredCollection, Decompresses: true,
 		Touch: command.TouchRestores,
 	},
 	{
@@ -59,7 +61,7 @@ var dumpCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "OW update")},
 			Summary: "RESTORE, as a Redis Cluster sends it", Cost: spec.ValueSize,
 		},
-		Class: command.RMW, Parse: parseRestore, Handler: restore, Decompresses: true,
+		Class: command.RMW, Parse: parseRestore, Handler: restore, NewValue: restoredCollection, Decompresses: true,
 		Touch: command.TouchRestores,
 	},
 }
@@ -158,7 +160,7 @@ func putRestored(tx *command.Tx, v *rdb.Value, expiry int64) {
 	}
 	t := datatype.OfRDB(v.Kind)
 	e := command.Replacement(t.Kind, expiry)
-	t.Restore(&e, v)
+	e.Changes = slices.AppendSeq(make([]version.FieldChange, 0, v.Len()), t.Restore(v))
 	tx.Edit(e)
 }
 
@@ -171,6 +173,7 @@ const (
 // parseRestore reads RESTORE's options. IDLETIME and FREQ are for caches that
 // evict, and change nothing here.
 func parseRestore(c *command.Call) error {
+	c.Stages = !rdb.HoldsString(c.Args[3])
 	idle, freq := false, false
 	for i := 4; i < len(c.Args); i++ {
 		more := i+1 < len(c.Args)
@@ -206,21 +209,30 @@ func parseRestore(c *command.Call) error {
 	return nil
 }
 
-// restoredValue returns the value that RESTORE's arguments hold, and when it expires.
-func restoredValue(c *command.Call, now int64) (v rdb.Value, expiry int64, err error) {
+// restoredValue returns the value that RESTORE's arguments hold at a Unix time in ms, and when it expires.
+func restoredValue(c *command.Call, now int64) (v rdb.Value, e command.Expiry, err error) {
 	ttl, err := command.ParseInt(c.Args[2])
 	switch {
 	case err != nil:
-		return v, 0, err
+		return v, e, err
 	case ttl < 0:
-		return v, 0, command.Fault("ERR Invalid TTL value, must be >= 0")
+		return v, e, command.Fault("ERR Invalid TTL value, must be >= 0")
 	}
-	e := command.ExpiryAt(ttl)
+	e = command.ExpiryAt(ttl)
 	if ttl > 0 && c.Options&restoreAbsTTL == 0 {
 		e = command.ExpiryIn(ttl)
 	}
 	v, err = parsePayload(c.Env, c.Args[3])
-	return v, e.At(now), cmp.Or(err, c.CheckExpiry(e, now))
+	if err = cmp.Or(err, c.CheckExpiry(e, now)); v.HasFieldExpiries() || v.HasSiblings() {
+		v = v.WithoutExpired(now)
+	}
+	if err == nil && rdb.HoldsSiblings(c.Args[3]) {
+		err = c.Env.RequireUpgraded(peer.VersionSiblings, "a payload of DDUMP")
+	}
+	if t := datatype.OfRDB(v.Kind); err == nil && t.Gate != 0 {
+		err = c.Env.RequireUpgraded(t.Gate, "a "+t.Title)
+	}
+	return v, e, err
 }
 
 // parsePayload decodes a payload, and applies the same size limits as to other writes.
@@ -251,24 +263,42 @@ func restore(tx *command.Tx, c *command.Call) command.Reply {
 	if ok && c.Options&restoreReplace == 0 {
 		return tx.Fail(errBusyKey)
 	}
+	// A write is measured only once it is made, which would take the memory that it is refused for.
+	if err := c.Env.RequestMemory.Check(budget.PerStoredByte * len(c.Args[3])); err != nil {
+		return tx.Fail(err)
+	}
 	v, expiry, err := restoredValue(c, tx.Now)
-	if v.HasFieldExpiries() || v.HasSiblings() {
-		v = v.WithoutExpired(tx.Now)
+	if err == nil {
+		size, _ := v.Size()
+		err = c.Env.RequestMemory.Check(max(budget.PerCarriedByte*size, budget.PerChangedElement*v.Len()))
 	}
-	if err == nil && rdb.HoldsSiblings(c.Args[3]) {
-		err = c.Env.RequireUpgraded(peer.VersionSiblings, "a payload of DDUMP")
-	}
-	if t := datatype.OfRDB(v.Kind); err == nil && t.Gate != 0 {
-		err = c.Env.RequireUpgraded(t.Gate, "a "+t.Title)
-	}
-	switch {
+	switch at := expiry.At(tx.Now); {
 	case err != nil:
 		return tx.Fail(err)
-	case len(v.Siblings) > 1, // the older ones outlive the key's expiry
-		(v.Kind != rdb.Hash || v.Len() > 0) && (expiry == 0 || expiry > tx.Now):
-		putRestored(tx, &v, expiry)
+	case isLive(&v, at, tx.Now):
+		putRestored(tx, &v, at)
 	case ok:
 		tx.Delete()
 	}
 	return command.OK()
+}
+
+// isLive reports whether anything is left of a value with an expiry. Both times are in Unix ms.
+func isLive(v *rdb.Value, expiry, now int64) bool {
+	return len(v.Siblings) > 1 || // the older ones outlive the key's expiry
+		(v.Kind != rdb.Hash || v.Len() > 0) && (expiry == 0 || expiry > now)
+}
+
+// restoredCollection is [command.Command.NewValue] for RESTORE.
+func restoredCollection(c *command.Call, now int64) (command.NewValue, error) {
+	v, expiry, err := restoredValue(c, now)
+	t := datatype.OfRDB(v.Kind)
+	value := command.NewValue{Kind: t.Kind, Expiry: expiry}
+	if c.Options&restoreReplace == 0 {
+		value.IfExists = errBusyKey
+	}
+	if err == nil && isLive(&v, expiry.At(now), now) {
+		value.Fields = t.Restore(&v)
+	}
+	return value, err
 }

@@ -34,12 +34,13 @@ var pageCommands = []command.Command{
 }
 
 func pageProjection(c *command.Call) version.Projection {
-	return version.Projection{DryRun: func(v version.View) { readPage(v, c) }}
+	return version.Projection{DryRun: func(v version.View) { readPage(v, c) }, IgnoresExpiry: true}
 }
 
 // page handles [command.Page], whose arguments are a key and a position. It answers the key's state and
 // the next position, and then a name, a value and a [command.FieldArg] for each field.
 func page(tx *command.Tx, c *command.Call) command.Reply {
+	tx.ShowStaged()
 	next, fields := readPage(tx.View(), c)
 	if err := c.Env.CheckCarried(nil, fields); err != nil {
 		return tx.Fail(err)
@@ -83,6 +84,9 @@ const hiddenExpiry = 1 << 30
 // store handles [command.Store], and answers the key's intent. The first page replaces the key.
 func store(tx *command.Tx, c *command.Call) command.Reply {
 	a, _ := command.ParseStoreArgs(c.Args)
+	if own := tx.Cell().Intent(); command.IsStaging(&own) && tx.HasIntent(&a.Next) { // the page was sent twice
+		return command.Bulk(own.Append(nil))
+	}
 	if !tx.HasIntent(&a.Was) {
 		return tx.Fail(command.ErrChanged)
 	}

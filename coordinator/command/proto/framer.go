@@ -322,8 +322,8 @@ func (f *Framer) cost(size, n int) int {
 		f.shape = f.readShape()
 	}
 	value := budget.PerValueByte * n
-	if f.shape.restores { // a payload is a little longer than its value
-		value = budget.PerStoredByte * n
+	if f.shape.restores { // a large collection is stored in pages, and RESTORE checks any other value
+		value = 0
 	}
 	if f.shape.elements > 0 {
 		return max(value, budget.PerStoredByte*size) + budget.PerElement*f.shape.elements

@@ -1,6 +1,7 @@
 package streamcmd
 
 import (
+	"iter"
 	"math"
 	"slices"
 
@@ -61,31 +62,37 @@ func (s streamView) dumpedGroup(name []byte, of stream.Group) rdb.Group {
 	return g
 }
 
-// Restore gives an edit the changes that fill an empty stream from the value of a DUMP payload.
-func Restore(edit *version.Edit, v *rdb.Value) {
-	d := v.Stream
-	changes := []version.FieldChange{
-		stateChange(stream.State{Last: stream.ID(d.Last), MaxDeleted: stream.ID(d.MaxDeleted), Added: d.Added}),
-		{Name: stream.RunKey(stream.ID{}), Value: []byte{}},
-	}
-	add := func(name, value []byte) { changes = append(changes, version.FieldChange{Name: name, Value: value}) }
-	number := d.Added - uint64(len(d.Entries))
-	for _, e := range d.Entries {
-		number++
-		add(stream.EntryKey(stream.ID(e.ID)), stream.AppendEntry(nil, number, e.Pairs))
-	}
-	for _, g := range d.Groups {
-		of := stream.At(stream.Mark{ID: stream.ID(g.Last)}, max(g.Read, stream.Unknown))
-		add(stream.GroupKey(g.Name), of.Value())
-		for _, c := range g.Consumers {
-			add(stream.ConsumerKey(g.Name, c.Name), stream.Consumer{Seen: c.Seen, Active: c.Active}.Value())
+// Restore yields the fields of a stream in a DUMP payload, the entries first.
+func Restore(v *rdb.Value) iter.Seq[version.FieldChange] {
+	return func(yield func(version.FieldChange) bool) {
+		d, wanted := v.Stream, true
+		add := func(name, value []byte) { wanted = wanted && yield(version.FieldChange{Name: name, Value: value}) }
+		number := d.Added - uint64(len(d.Entries))
+		for _, e := range d.Entries {
+			number++
+			add(stream.EntryKey(stream.ID(e.ID)), stream.AppendEntry(nil, number, e.Pairs))
 		}
-		for _, p := range g.Pending {
-			pending := stream.Pending{Consumer: g.Consumers[p.Consumer].Name, Time: p.Delivered, Count: int64(p.Times)}
-			add(stream.PendingKey(g.Name, stream.ID(p.ID)), pending.Value())
+		add(stream.RunKey(stream.ID{}), []byte{})
+		for i := range d.Groups {
+			restoreGroup(&d.Groups[i], add)
+		}
+		state := stateChange(stream.State{Last: stream.ID(d.Last), MaxDeleted: stream.ID(d.MaxDeleted), Added: d.Added})
+		for _, f := range append(restoreRecords(d.Idempotence), state) {
+			wanted = wanted && yield(f)
 		}
 	}
-	edit.Changes = append(changes, restoreRecords(d.Idempotence)...)
+}
+
+func restoreGroup(g *rdb.Group, add func(name, value []byte)) {
+	of := stream.At(stream.Mark{ID: stream.ID(g.Last)}, max(g.Read, stream.Unknown))
+	add(stream.GroupKey(g.Name), of.Value())
+	for _, c := range g.Consumers {
+		add(stream.ConsumerKey(g.Name, c.Name), stream.Consumer{Seen: c.Seen, Active: c.Active}.Value())
+	}
+	for _, p := range g.Pending {
+		pending := stream.Pending{Consumer: g.Consumers[p.Consumer].Name, Time: p.Delivered, Count: int64(p.Times)}
+		add(stream.PendingKey(g.Name, stream.ID(p.ID)), pending.Value())
+	}
 }
 
 // Copy gives an edit the changes that fill an empty stream with a copy of v.

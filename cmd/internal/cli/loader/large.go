@@ -280,7 +280,7 @@ func (b *builder) sendPieces(ctx context.Context) error {
 func (b *builder) create(ctx context.Context, v rdb.Value) (err error) {
 	v.Expiries, v.FieldSiblings = nil, nil // see expireFields and putFieldSiblings
 	payload := rdb.Append(nil, v)
-	b.link.allowBytes(int64(len(payload)))
+	b.link.allowBytes(int64(len(payload) + 2*bytesPerElement*pendingEntries(&v))) // very many are written twice
 	if b.inPlace != nil {
 		err = b.createInPlace(ctx, payload)
 	} else {
@@ -289,6 +289,13 @@ func (b *builder) create(ctx context.Context, v rdb.Value) (err error) {
 	b.begun = b.begun || err == nil
 	b.exists, b.length = err == nil, int64(v.Len())
 	return err
+}
+
+func pendingEntries(v *rdb.Value) (n int) {
+	for i := 0; v.Stream != nil && i < len(v.Stream.Groups); i++ {
+		n += len(v.Stream.Groups[i].Pending)
+	}
+	return n
 }
 
 // createStream leaves out the idempotent producers for a server that has none.
