@@ -103,17 +103,30 @@ func (sc *Scanner) CountLocked(ctx context.Context, r int, keys []wire.Key) (liv
 		}
 		sc.quorums.Read(ctx, quorum.Request{}, reads)
 		for i := range reads {
-			switch _, missed := errors.AsType[*route.NoQuorumError](reads[i].Err); {
+			isLive, err := reads[i].Cell.End() > now, reads[i].Err
+			if _, isElsewhere := errors.AsType[*route.RedirectError](err); isElsewhere { // no owner sends a large collection to this node
+				isLive, err = sc.scanFinds(ctx, reads[i].Key, quorum.ScanQuorum{R: reads[i].R, Now: now})
+			}
+			switch _, missed := errors.AsType[*route.NoQuorumError](err); {
 			case missed:
 				return 0, quorum.ErrLeaderMissed
-			case reads[i].Err != nil:
-				return 0, reads[i].Err
-			case reads[i].Cell.End() > now:
+			case err != nil:
+				return 0, err
+			case isLive:
 				live++
 			}
 		}
 	}
 	return live, nil
+}
+
+// scanFinds reports whether a key is alive. It is then the first of those that begin with its name.
+func (sc *Scanner) scanFinds(ctx context.Context, k wire.Key, q quorum.ScanQuorum) (_ bool, err error) {
+	page := KeyPage{Next: Position{Slot: k.Slot}}
+	for err == nil && len(page.Keys) == 0 && !page.Done {
+		page, err = sc.ScanPage(ctx, q, k.DB, k.Key, page.Next, k.Slot, 1)
+	}
+	return len(page.Keys) > 0 && wire.CompareKeys(page.Keys[0], k) == 0, err
 }
 
 func (sc *Scanner) count(ctx context.Context, q quorum.ScanQuorum, what wire.CountRequest, in []ring.Range) (none wire.Counted, err error) {

@@ -169,6 +169,18 @@ func TestLargeKeyIsRenamedInTransaction(t *testing.T) {
 	})
 }
 
+// DBSIZE counts a large key that its transaction has written, also at a node that does not own it.
+func TestLargeKeyIsCountedInTransaction(t *testing.T) {
+	inSite(t, 4, withLeastMemory, func(s *siteRun) {
+		s.growLarge("live")
+		_, others := s.ownersAndFallbacks("live")
+		got := FormatReply(s.client(others[0]).Transaction([]string{"LTRIM", "live", "1", "-1"}, []string{"DBSIZE"}, []string{"DEL", "live"}, []string{"DBSIZE"}))
+		if want := "[OK (integer) 1 (integer) 1 (integer) 0]"; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	})
+}
+
 // Each command on a very large key has the keyspace events that it has on a small one.
 func TestLargeKeyHasOneEvent(t *testing.T) {
 	inSite(t, 3, withLeastMemory, func(s *siteRun) {
