@@ -31,6 +31,11 @@ type flush struct {
 
 // Flush deletes all keys of a scope, as a transaction or as a part of the running one.
 func (p *Pipeline) Flush(ctx context.Context, scope FlushScope) error {
+	if p.txn == nil && p.Env.MayStore(peer.VersionDatabaseLocks) {
+		if err := p.flushSmall(ctx, scope); err != errNeedsSweep {
+			return err
+		}
+	}
 	return p.Transact(ctx, txn.Options{}, func(*txn.Txn) error {
 		dbs := dblock.SetOf(scope.DBs)
 		if p.flush == nil || p.flush.dbs.Union(dbs) != p.flush.dbs {
@@ -84,6 +89,7 @@ func (f *flush) commit(ctx context.Context, o txn.Options, body func(*txn.Txn) e
 		}
 		key := flushRecordKey(f.lock.Claim)
 		f.record.keep(key)
+		f.record.committed = f.p.Env.Now().UnixMilli()
 		return f.exec([]command.Request{{DB: key.DB, Args: [][]byte{[]byte(command.FlushRecord), key.Key, f.record.encode()}}})
 	})
 }

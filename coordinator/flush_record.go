@@ -1,11 +1,8 @@
 package coordinator
 
 import (
-	"bytes"
 	"encoding/binary"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/zeebo/xxh3"
 
@@ -20,7 +17,7 @@ import (
 // other writes, and needs no replication of its own.
 //
 //	key    "dynaring:flush:" time ":" node, of the lock's ID
-//	value  n, n × scope, digests of the kept keys
+//	value  time of the commit 8, n, n × scope, digests of the kept keys
 //	scope  databases 2, n, n × (first slot 2, last slot 2)
 
 // FlushScope is what a flush deletes.
@@ -35,8 +32,9 @@ func (s FlushScope) has(k wire.Key) bool {
 
 // flushRecord says which keys the sweep has to delete.
 type flushRecord struct {
-	scopes []FlushScope
-	kept   map[keyDigest]bool // the record itself, and the keys that the transaction has deleted, and may have written anew
+	committed int64 // Unix ms
+	scopes    []FlushScope
+	kept      map[keyDigest]bool // the record itself, and the keys that the transaction has deleted, and may have written anew
 }
 
 // keyDigest stands for a key and its database.
@@ -51,22 +49,12 @@ func (r *flushRecord) sweeps(k wire.Key) bool {
 }
 
 func flushRecordKey(c dblock.Claim) wire.Key {
-	key := fmt.Appendf(nil, "%s%x:%s", command.FlushRecordPrefix, c.Time, c.Node)
+	key := command.FlushRecordKey(c.Time, c.Node)
 	return wire.Key{Slot: ring.Slot(key), DB: c.DBs.First(), Key: key}
 }
 
-// flushingNode returns the node that has written a redo record; ok is false for any other key.
-func flushingNode(key []byte) (node string, ok bool) {
-	id, ok := bytes.CutPrefix(key, []byte(command.FlushRecordPrefix))
-	if !ok {
-		return "", false
-	}
-	_, node, ok = strings.Cut(string(id), ":")
-	return node, ok
-}
-
 func (r *flushRecord) encode() []byte {
-	b := binary.AppendUvarint(nil, uint64(len(r.scopes)))
+	b := binary.AppendUvarint(binary.LittleEndian.AppendUint64(nil, uint64(r.committed)), uint64(len(r.scopes)))
 	for _, s := range r.scopes {
 		b = binary.AppendUvarint(binary.LittleEndian.AppendUint16(b, uint16(s.DBs)), uint64(len(s.Slots)))
 		for _, slots := range s.Slots {
@@ -83,7 +71,7 @@ const errBadFlushRecord = command.Fault("ERR the redo record of a flush is malfo
 
 func decodeFlushRecord(b []byte) (*flushRecord, error) {
 	d := codec.Read(b)
-	r := &flushRecord{scopes: make([]FlushScope, d.Count(3)), kept: map[keyDigest]bool{}}
+	r := &flushRecord{committed: int64(d.Uint64()), scopes: make([]FlushScope, d.Count(3)), kept: map[keyDigest]bool{}}
 	for i := range r.scopes {
 		r.scopes[i].DBs = wire.DBs(d.Uint16())
 		for range d.Count(4) {

@@ -466,6 +466,8 @@ func (n *fakeNode) Seek(_ context.Context, _ int, db uint8, slot uint16, is func
 
 func (n *fakeNode) CheckSweep(int, []ring.Range) error { return nil }
 
+func (n *fakeNode) CountLocal(wire.DBs, []ring.Range) int { return 0 }
+
 func (n *fakeNode) Sweep(_ context.Context, _ route.Quorum, dbs wire.DBs, in []ring.Range, handle func([]wire.KeyedCell) error) error {
 	for keys := range slices.Chunk(n.liveIn(dbs, in), 7) {
 		var cells []wire.KeyedCell

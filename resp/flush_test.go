@@ -2,11 +2,14 @@ package resp
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // TestFlushLeavesNothing: FLUSHALL deletes siblings and counters, on all nodes and in several pages.
@@ -67,5 +70,36 @@ func TestFlushThatFails(t *testing.T) {
 		if got := string(n.do(ss, words(name+" b x"))); !strings.HasPrefix(got, "-ERR unknown command") {
 			t.Errorf("%s is for clients: %s", name, got)
 		}
+	}
+}
+
+// A sweep that another member overtakes after it has confirmed a page must not run its DEL of a hash with counter fields.
+func TestOvertakenSweepSparesCounters(t *testing.T) {
+	c := newFake(t, 1, Options{})
+	n := c.nodes[0]
+	ss := n.client()
+	n.do(ss, words("HINCRBY h f 1"))
+	n.fault = func(_ string, key []byte) error {
+		if string(key) == "h" { // from now on, the hash stands for one that was written after the flush
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			maps.DeleteFunc(c.cells, func(name string, _ *version.Cell) bool { return command.IsFlushRecord([]byte(name)) })
+		}
+		return nil
+	}
+	if got := string(n.do(ss, words("FLUSHDB"), words("HGET h f"))); got != "+OK\r\n$1\r\n1\r\n" {
+		t.Errorf("%q", got)
+	}
+}
+
+// A small flush writes no redo record.
+func TestSmallFlushHasNoRecord(t *testing.T) {
+	c := newFake(t, 2, Options{})
+	n := c.nodes[0]
+	if got := string(n.do(n.client(), words("FLUSHDB"), words("MSET a 1 b 2"), words("FLUSHDB"), words("DBSIZE"))); got != "+OK\r\n+OK\r\n+OK\r\n:0\r\n" {
+		t.Errorf("%q", got)
+	}
+	if len(c.cells) != 2 {
+		t.Errorf("the cells are %q", slices.Collect(maps.Keys(c.cells)))
 	}
 }

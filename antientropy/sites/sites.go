@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/dblock"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
@@ -34,6 +35,7 @@ type Options struct {
 	Store        *storage.Store
 	Replica      *replica.Replica
 	Coordinator  *coordinator.Coordinator
+	DBLocks      *dblock.Table
 	Rebalancer   *antientropy.Rebalancer
 	Strays       *antientropy.Strays
 	Decommission *antientropy.Decommission

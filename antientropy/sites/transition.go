@@ -71,6 +71,9 @@ func (s *Sites) close(ctx context.Context) error {
 	if err := s.opts.Coordinator.DrainCommits(ctx); err != nil {
 		return err
 	}
+	if err := s.opts.DBLocks.AwaitPrepared(ctx); err != nil { // a flush that has committed goes on deleting
+		return err
+	}
 	return s.opts.Coordinator.DrainWrites(ctx)
 }
 

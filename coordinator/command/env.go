@@ -78,7 +78,7 @@ func CheckMemory(limit budget.Limit, cost int) error {
 
 // CheckKey returns the error of a key that is too long.
 func (env *Env) CheckKey(k []byte) error {
-	if len(k) > env.MaxKey {
+	if len(k) > env.MaxKey && !IsFlushRecord(k) {
 		return Fault(fmt.Sprintf("ERR key of %d bytes is longer than the limit of %d bytes (--max-key)", len(k), env.MaxKey))
 	}
 	return nil

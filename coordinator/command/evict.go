@@ -49,7 +49,7 @@ func evict(tx *Tx, c *Call) Reply {
 	if len(c.Args[2]) != 8 {
 		return tx.Fail(ErrSyntax)
 	}
-	if isFlushRecord(c.Key.Key) { // its sweep would take the flush for finished
+	if IsFlushRecord(c.Key.Key) { // its sweep would take the flush for finished
 		return Int(0)
 	}
 	live := tx.Exists()

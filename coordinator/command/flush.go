@@ -2,6 +2,8 @@ package command
 
 import (
 	"bytes"
+	"fmt"
+	"regexp"
 	"strconv"
 
 	"github.com/dynaring/dynaring/coordinator/command/spec"
@@ -19,8 +21,10 @@ const (
 	FlushRecord = "dynaring.flushrecord"
 )
 
-// FlushRecordPrefix begins the key of a flush's redo record.
-const FlushRecordPrefix = "dynaring:flush:"
+// The key of a redo record is flushRecordPrefix, a time of 16 hexadecimal digits, ":" and a node.
+const flushRecordPrefix = "dynaring:flush:"
+
+var flushRecordPattern = regexp.MustCompile("^" + flushRecordPrefix + "[0-9a-f]{16}:(.{0,255})$")
 
 var flushCommands = []Command{
 	{
@@ -72,4 +76,25 @@ func flushRecord(tx *Tx, c *Call) Reply {
 	return OK()
 }
 
-func isFlushRecord(key []byte) bool { return bytes.HasPrefix(key, []byte(FlushRecordPrefix)) }
+// FlushRecordKey returns the key of the redo record of a flush that a node has begun at a time, in Unix ns.
+func FlushRecordKey(at int64, node string) []byte {
+	return fmt.Appendf(nil, "%s%016x:%s", flushRecordPrefix, at, node)
+}
+
+// FlushingNode returns the node that has written a redo record; ok is false for any other key.
+func FlushingNode(key []byte) (node string, ok bool) {
+	if !bytes.HasPrefix(key, []byte(flushRecordPrefix)) { // spares nearly all keys the pattern
+		return "", false
+	}
+	match := flushRecordPattern.FindSubmatch(key)
+	if match == nil {
+		return "", false
+	}
+	return string(match[1]), true
+}
+
+// IsFlushRecord reports whether a key is that of a redo record.
+func IsFlushRecord(key []byte) bool {
+	_, ok := FlushingNode(key)
+	return ok
+}

@@ -99,7 +99,7 @@ var internalCommands = []Command{
 	},
 	{
 		Spec: spec.Spec{Name: Drop, Arity: -3}, Internal: true,
-		Class: RMW, Parse: parseContextArg, Handler: drop, Event: EventNamed("del"), IgnoresIntent: true,
+		Class: RMW, Parse: parseContextArg, Handler: drop, Event: EventNamed("del"), takesAnyKey: true, IgnoresIntent: true,
 	},
 	{
 		Spec: spec.Spec{Name: RemoveExpired, Arity: 3}, Internal: true,

@@ -37,8 +37,9 @@ const self = ""
 type Lock struct {
 	Claim
 	table    *Table
-	grantors []string // the members that have granted it
-	stop     func()   // ends the renewals
+	grantors []string  // the members that have granted it
+	asked    time.Time // no grantor's lease has begun before
+	stop     func()    // ends the renewals
 }
 
 // Lock locks databases at all members that answer, and waits until no command uses them any more. It first releases
@@ -78,6 +79,7 @@ func (t *Table) newID() (id ID) {
 // acquire asks the members until all that answer have granted the lock, and reports whether they have.
 func (l *Lock) acquire(ctx context.Context, deadline time.Time) bool {
 	for pause := minPoll; ; pause = min(2*pause, maxPoll) {
+		l.asked = time.Now()
 		answers := l.ask(opAcquire, l.table.others())
 		switch {
 		case answers.has(heldByOlder), answers.has(lost):
@@ -89,6 +91,14 @@ func (l *Lock) acquire(ctx context.Context, deadline time.Time) bool {
 			return false
 		}
 	}
+}
+
+// CheckLease fails unless the first lease is still running, so that no grantor can have dropped the lock. It costs no message.
+func (l *Lock) CheckLease() error {
+	if time.Since(l.asked) >= lease {
+		return errLost
+	}
+	return nil
 }
 
 // Prepare has the members store the lock. Only then may its flush commit. The answer of another member shows that

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/dynaring/dynaring/coordinator/route"
 )
 
 const (
@@ -17,11 +15,9 @@ const (
 	maxStaggered = 4
 	// retryAfter is when the member that has abandoned a lock recovers it.
 	retryAfter = 500 * time.Millisecond
-	// maxRefusals is how often a recovery may fail, with no node at fault, before the lock is given up.
-	maxRefusals = 5
 )
 
-// Finisher finishes the flush of a lock if that has committed. It may run at several members at once.
+// Finisher finishes the flush of a lock if that has committed. It may run at several members at once, and runs again until it succeeds.
 type Finisher func(context.Context, Claim) error
 
 // Run recovers the locks whose leases have expired, and keeps the stored locks current, until ctx ends.
@@ -81,26 +77,9 @@ func (t *Table) recoverLock(ctx context.Context, c Claim, finish Finisher) {
 	l.keepRenewing(opRevoke)
 	defer l.Abandon()
 	l.ask(opRevoke, t.others())
-	err := finish(ctx, c)
-	switch {
-	case err == nil:
+	if err := finish(ctx, c); err == nil {
 		l.Release()
-	case ctx.Err() != nil:
-	case route.IsNodeFault(err) || t.countRefusal(c.ID) < maxRefusals:
+	} else if ctx.Err() == nil {
 		t.opts.Logger.Warn("cannot finish an interrupted flush yet: its databases stay locked", "begun at", c.Node, "err", err)
-	default: // waiting would not help, and the databases would be locked for ever
-		t.opts.Logger.Error("an interrupted flush has left some keys: repeat it", "begun at", c.Node, "err", err)
-		l.Release()
 	}
-}
-
-func (t *Table) countRefusal(id ID) int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	g := t.mu.grants[id]
-	if g == nil {
-		return 0
-	}
-	g.refusals++
-	return g.refusals
 }

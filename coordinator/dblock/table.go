@@ -3,6 +3,7 @@ package dblock
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -57,7 +58,6 @@ type grant struct {
 	isDrained  bool // the commands from before the lock have ended
 	isPrepared bool // its flush may commit, or has
 	isRevoked  bool // it is being recovered
-	refusals   int  // see maxRefusals
 }
 
 // New returns a Table without locks. [Table.Load] adds the stored ones.
@@ -204,6 +204,23 @@ func (t *Table) awaitUnlocked(ctx context.Context, gone <-chan struct{}, dbs Set
 			return errInterrupted
 		}
 	}
+}
+
+// AwaitPrepared waits for the end of the flushes that may have committed by now.
+func (t *Table) AwaitPrepared(ctx context.Context) error {
+	prepared, _ := decodeClaims(t.encodePrepared())
+	for slices.ContainsFunc(prepared, t.holds) {
+		if err := wakeup.Sleep(ctx, checkEvery); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *Table) holds(c Claim) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.mu.grants[c.ID] != nil
 }
 
 // watch returns a channel that is closed at the next release; nil if no lock has any of dbs.

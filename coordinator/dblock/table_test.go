@@ -67,11 +67,11 @@ func TestRevokedLockIsNotPrepared(t *testing.T) {
 	}
 }
 
-// A prepared lock outlasts a restart. Its recovery is repeated while nodes are at fault, but not for ever otherwise.
+// A prepared lock outlasts a restart. Its recovery is repeated, whatever has made it fail.
 func TestRecovery(t *testing.T) {
 	for _, c := range []struct {
 		finished, waited error
-	}{{nil, nil}, {errors.New("the disk has failed"), errRecovering}, {command.ErrSyntax, nil}} {
+	}{{nil, nil}, {errors.New("the disk has failed"), errRecovering}, {command.ErrSyntax, errRecovering}} {
 		synctest.Test(t, func(t *testing.T) {
 			store := new(memoryStore)
 			l := mustLock(t, New(Options{Store: store}))

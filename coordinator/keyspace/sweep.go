@@ -66,6 +66,29 @@ func (sc *Scanner) CheckSweep(r int, in []ring.Range) error {
 	return missed
 }
 
+// CountLocal returns about how many keys of some databases this node holds in ranges of slots (none: in all slots). It reads no key.
+func (sc *Scanner) CountLocal(dbs wire.DBs, in []ring.Range) (keys int) {
+	now := sc.opts.Now().UnixMilli()
+	add := func(slot uint16, db uint8) {
+		if dbs.Has(db) {
+			n, _ := sc.replica.Keys(slot, db, now, now)
+			keys += int(n.Live)
+		}
+	}
+	for _, r := range orAllSlots(in) {
+		for slot := r.Lo; slot <= r.Hi; slot++ {
+			if sc.replica.Slot(slot).Cells == 0 {
+				continue
+			}
+			add(slot, 0)
+			for db := range sc.replica.OtherDBs(slot) {
+				add(slot, db)
+			}
+		}
+	}
+	return keys
+}
+
 // halves divides ranges in two, so that a page of one half is read while a page of the other is
 // handled.
 func halves(in []ring.Range) (parts [2][]ring.Range) {

@@ -142,6 +142,8 @@ type Options struct {
 
 	// Flush is set if the transaction may flush databases. It then always has a commit record, so that a takeover decides it for good.
 	Flush Flush
+	// FinishesFlush is as in [quorum.Write].
+	FinishesFlush bool
 
 	// Workspace runs the calls over this node's replica, where it can (workspace.go). It suits a body that chooses
 	// each call from the replies to earlier ones.

@@ -61,6 +61,8 @@ func (n *fakeNode) CountOthers(context.Context, int) ([]wire.DBCount, error) {
 
 func (n *fakeNode) CheckSweep(int, []ring.Range) error { return nil }
 
+func (n *fakeNode) CountLocal(wire.DBs, []ring.Range) int { return 0 }
+
 func (n *fakeNode) Sweep(context.Context, route.Quorum, wire.DBs, []ring.Range, func([]wire.KeyedCell) error) error {
 	n.now.Add(n.took.Load())
 	return nil
