@@ -21,10 +21,20 @@ func (p *Pipeline) Plan(transactions []plan.Transaction) plan.Plan {
 		p.Calls[i].MayChunk, p.Calls[i].MayDefer = true, true
 	}
 	p.schedule(byClass, transactions)
-	if p.plan.Join != plan.Never && (p.TwoSites && p.plan.Order != plan.Strict || p.Cluster.Ejection() != (outlier.Ejection{})) {
+	if p.plan.Join != plan.Never && !p.mayJoin() {
 		p.plan.Join = plan.Never
 	}
 	return p.plan
+}
+
+// mayJoin reports whether the plan's join is worth its locks. An ejected node holds them for long, so it joins only what would
+// otherwise take a round trip for each of many commands.
+func (p *Pipeline) mayJoin() bool {
+	isStrict := p.plan.Order == plan.Strict
+	if p.Cluster.Ejection() != (outlier.Ejection{}) {
+		return isStrict && p.plan.Join == plan.Always
+	}
+	return isStrict || !p.TwoSites
 }
 
 // schedule gives each call its spot.
@@ -120,10 +130,9 @@ func (p *Pipeline) orderFor(where placement) plan.Order {
 	return plan.DataFirst
 }
 
-// ClientOrder returns the order that the client's commands get now. No leader orders writes that wait for only one replica, and an
-// ejected node joins nothing, so these would pay a round trip for each command.
+// ClientOrder returns the order that the client's commands get now. No leader orders writes that wait for only one replica.
 func (p *Pipeline) ClientOrder() plan.Order {
-	if p.Order == plan.Strict && (!p.Cluster.IsOrdered(0, command.Blind, p.Quorum) || p.Cluster.Ejection() != (outlier.Ejection{})) {
+	if p.Order == plan.Strict && !p.Cluster.IsOrdered(0, command.Blind, p.Quorum) {
 		return plan.DataFirst
 	}
 	return p.Order

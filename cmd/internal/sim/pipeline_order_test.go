@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/gray"
 )
 
 // This file tests that a connection's commands take effect in their order (invariant: pipeline order).
@@ -63,21 +65,46 @@ func (s *siteRun) numbers(client *Client, n int, text string) (all []int) {
 func TestFlagFollowsItsData(t *testing.T) {
 	for _, keys := range []int{3, 20} {
 		t.Run(fmt.Sprint(keys, " keys"), func(t *testing.T) {
-			inUnevenSite(t, func(s *siteRun) {
-				var backwards []string
-				for i := range keys {
-					backwards = append(backwards, fmt.Sprint("GET k", keys-1-i))
-				}
-				read := func(c *Client, _ int) {
-					if seen := s.numbers(c, 1, strings.Join(backwards, ";")); !slices.IsSorted(seen) {
-						s.t.Errorf("from the last key to the first, a reader has seen %v", seen)
-					}
-				}
-				write := func(c *Client, round int) { s.numbers(c, keys, fmt.Sprint("SET k# ", round)) }
-				s.race(2*time.Second, racer{"eu3", write}, racer{"eu1", read}, racer{"eu2", read})
-			})
+			inUnevenSite(t, func(s *siteRun) { s.raceForOrder(keys, "eu3", "eu1", "eu2") })
 		})
 	}
+}
+
+// So it is at a node that is ejected, as any node is for some seconds after a pause. A long pipeline there still takes few round trips.
+func TestEjectedNodeKeepsTheOrder(t *testing.T) {
+	inSite(t, 3, nil, func(s *siteRun) {
+		succeed(s.t, s.AwaitSettled())
+		defer makeLate(s)()
+		time.Sleep(gray.Grace)
+		s.wantCause("late or lost")
+		for _, keys := range []int{3, 20} {
+			s.raceForOrder(keys, sickNode, "eu1", "eu2")
+			s.do("eu1", "FLUSHDB")
+			s.raceForOrder(keys, "eu1", sickNode)
+			s.do("eu1", "FLUSHDB")
+		}
+		began := time.Now()
+		if s.numbers(s.client(sickNode), 300, "SET k# 1"); time.Since(began) > 9*time.Second { // a tenth of 300 round trips
+			s.t.Errorf("a long pipeline has taken %v", time.Since(began))
+		}
+	})
+}
+
+func (s *siteRun) raceForOrder(keys int, writer string, readers ...string) {
+	var backwards []string
+	for i := range keys {
+		backwards = append(backwards, fmt.Sprint("GET k", keys-1-i))
+	}
+	read := func(c *Client, _ int) {
+		if seen := s.numbers(c, 1, strings.Join(backwards, ";")); !slices.IsSorted(seen) {
+			s.t.Errorf("from the last key to the first, a reader has seen %v", seen)
+		}
+	}
+	racers := []racer{{writer, func(c *Client, round int) { s.numbers(c, keys, fmt.Sprint("SET k# ", round)) }}}
+	for _, node := range readers {
+		racers = append(racers, racer{node, read})
+	}
+	s.race(2*time.Second, racers...)
 }
 
 // Each of two clients raises its key, and then reads that of the other. They cannot both miss the other's write.
