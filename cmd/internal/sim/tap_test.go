@@ -57,7 +57,8 @@ func frameSize(b []byte) (size int, isHandshake bool) {
 	if string(b[:len(handshakeMagic)]) == handshakeMagic {
 		return framePrefix + int(binary.LittleEndian.Uint16(b[framePrefix-2:])), true
 	}
-	return framePrefix + int(binary.LittleEndian.Uint32(b)), false
+	payload := int(binary.LittleEndian.Uint32(b))
+	return framePrefix + payload, payload == 0 // the zeros of an MTU probe count with its handshake
 }
 
 // countFrames counts the whole frames that b begins with, and returns the rest.
