@@ -8,7 +8,7 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
-// DBSIZE is a fast command, and FLUSHALL is not.
+// DBSIZE is a fast command, and KEYS is not.
 func TestLatency(t *testing.T) {
 	s := serve(t, topology.PlainView, Options{})
 	s.took.Store(20)
@@ -16,10 +16,10 @@ func TestLatency(t *testing.T) {
 	s.expect("LATENCY LATEST", "*0\r\n")
 	s.say("CONFIG SET latency-monitor-threshold 20")
 	s.say("DBSIZE")
-	s.say("FLUSHALL")
+	s.say("KEYS *")
 	s.now.Add(5000)
 	s.took.Store(50)
-	s.say("FLUSHALL")
+	s.say("KEYS *")
 	const first = 1700000000
 	s.expect(
 		"LATENCY LATEST", fmt.Sprintf("*2\r\n*4\r\n$7\r\ncommand\r\n:%d\r\n:50\r\n:50\r\n*4\r\n$12\r\nfast-command\r\n:%d\r\n:20\r\n:20\r\n", first+5, first),

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/coordinator/quorum"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -59,13 +59,11 @@ func (n *fakeNode) CountOthers(context.Context, int) ([]wire.DBCount, error) {
 	return []wire.DBCount{{DB: 3, KeyCount: wire.KeyCount{Live: 5, Expiring: 2, TTL: 9, Subexpiry: 1}}}, nil
 }
 
-func (n *fakeNode) CheckSweep(int, []ring.Range) error { return nil }
-
 func (n *fakeNode) CountLocal(wire.DBs, []ring.Range) int { return 0 }
 
-func (n *fakeNode) Sweep(context.Context, route.Quorum, wire.DBs, []ring.Range, func([]wire.KeyedCell) error) error {
+func (n *fakeNode) ScanPage(context.Context, quorum.ScanQuorum, uint8, []byte, keyspace.Position, uint16, int) (keyspace.KeyPage, error) {
 	n.now.Add(n.took.Load())
-	return nil
+	return keyspace.KeyPage{Done: true}, nil
 }
 
 // Slots returns a table in which this node leads the first quarter of the slots.
