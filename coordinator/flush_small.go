@@ -37,10 +37,10 @@ func (p *Pipeline) flushSmall(ctx context.Context, scope FlushScope) error {
 	if err != nil {
 		return err
 	}
+	s.Invalidate(wire.TrackingClients, s.by) // first, or they would be told of each key too
 	if err = s.commitWipes(ctx, wipes, lock); !txn.MayHaveCommitted(err) {
 		return errNeedsSweep // which needs fewer slot locks and leaders
 	}
-	s.Invalidate(wire.TrackingClients, s.by)
 	s.Invalidate(wire.BroadcastClients, s.by)
 	return err
 }
