@@ -17,7 +17,7 @@ import (
 const (
 	// probeBytes fills a packet even with jumbo frames.
 	probeBytes = 10 << 10
-	// probeTimeout bounds the wait for the echo.
+	// probeTimeout bounds the waits for the handshake and for the echo. It ends before the other end hangs up.
 	probeTimeout = 2 * time.Second
 	// probePause is the time between two probes.
 	probePause = 500 * time.Millisecond
@@ -27,8 +27,8 @@ const (
 
 // needsProbe reports whether large packets may be why a connection has ended, or could not be made.
 func (p *Peers) needsProbe(ended *link, err error) bool {
-	if ended == nil {
-		return isSilence(err) && p.opt.TLS().Config != nil
+	if ended == nil { // the other end may be the first to give up on the handshake
+		return (isSilence(err) || errors.Is(err, io.EOF)) && p.opt.TLS().Config != nil
 	}
 	return ended.version >= VersionMTUProbe && !ended.leaving.Load()
 }
@@ -53,7 +53,9 @@ func (p *Peers) keepProbing(ctx context.Context, r *remote) {
 // losesLargePackets is one probe. A peer that does not answer small packets either loses none.
 func (p *Peers) losesLargePackets(ctx context.Context, r *remote) bool {
 	t, mine := p.opt.TLS(), hello{class: Bulk, whom: r.name, probe: true}
-	d, err := p.opt.dialWithKeys(ctx, t, r.addr, mine)
+	dialCtx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	d, err := p.opt.dialWithKeys(dialCtx, t, r.addr, mine)
 	if err != nil {
 		return isSilence(err) && t.Config != nil && p.answersPlainHello(ctx, r, mine) // TLS begins with large packets
 	}
