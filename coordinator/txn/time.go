@@ -89,6 +89,9 @@ func (t *twoPhase) lockInOrder(ctx context.Context) error {
 	t.m.slowLockAt.Store(time.Now().UnixNano())
 	early := t.leaders[:len(t.leaders)-1]
 	if slices.ContainsFunc(early, func(l *leader) bool { return l.prepared > 0 }) {
+		if t.hasNewLeader() { // the wait may have been for a disk on which a second prepare would hang
+			return ErrRetry
+		}
 		t.restartLocking()
 		_, err = t.waitForLeaders(ctx, true)
 	}
