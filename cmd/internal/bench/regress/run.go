@@ -84,8 +84,20 @@ func (s scenario) runRound(ctx context.Context, o measure.Options, hosts []*netl
 }
 
 func (s scenario) startCluster(ctx context.Context, c *system.Cluster) error {
-	if s.mixed {
-		if err := startOldProgram(c, 0); err != nil {
+	if !s.mixed {
+		return c.Grow(ctx, s.nodes)
+	}
+	for i := range s.nodes { // the old program could not open a directory that the new one has made
+		if err := startOldProgram(c, i); err != nil {
+			return err
+		}
+	}
+	if err := c.Grow(ctx, s.nodes); err != nil {
+		return err
+	}
+	for i := 1; i < s.nodes; i++ {
+		c.Nodes[i].Stop()
+		if err := c.Start(i); err != nil {
 			return err
 		}
 	}
