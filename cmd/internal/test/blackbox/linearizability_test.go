@@ -67,7 +67,7 @@ func TestLinearizabilityOfRedis(t *testing.T) {
 	socket := fidelity.Start(t, testenv.Redis8, fidelity.Needs{})
 	servers := func(linearize.Mix, string) []string { return []string{"redis"} }
 	var mixes []linearize.Mix
-	for _, mix := range slices.Concat(linearize.Mixes(), linearize.WaitingMixes()) {
+	for _, mix := range slices.Concat(linearize.Mixes(), linearize.WaitingMixes(), linearize.FaultMixes()) {
 		mixes = append(mixes, mix.ForRedis())
 	}
 	checkMixes(t, mixes, servers, func(string) (net.Conn, error) { return net.Dial("unix", socket) })

@@ -23,6 +23,11 @@ func parseHistory(text string) []*History {
 		if op.target = new(Target); reply != "aborted" {
 			op.replies = strings.Split(reply, " & ")
 		}
+		if reply == "UNCERTAIN" || reply == "NOQUORUM" {
+			op.replies, op.err = nil, redis.Error(reply)
+			h.add([]operation{op})
+			continue
+		}
 		own := h.ops[op.client]
 		if last := len(own) - 1; last >= 0 && own[last].sent == op.sent {
 			own[last].pipeline, op.pipeline, op.position = 2, 2, 1
@@ -34,6 +39,7 @@ func parseHistory(text string) []*History {
 
 func TestAnomaliesAreFound(t *testing.T) {
 	t.Parallel()
+	const failedIncrement = "0 1 2 SET a 5 = OK, 0 3 6 INCRBY a 7 = UNCERTAIN, 1 4 5 GET a = 5, "
 	for _, c := range []struct{ name, history, right, wrong string }{
 		{"new, then old", "0 1 9 SET a v = OK, 1 2 3 GET a = v, 2 4 5 GET a", "v", "nil"},
 		{"a number twice", "0 1 3 INCR a = 1, 1 2 4 INCR a", "2", "1"},
@@ -50,6 +56,15 @@ func TestAnomaliesAreFound(t *testing.T) {
 		{"a counter without an expiry", "0 1 3 LIMIT a 30 = 1, 1 2 4 LIMIT a 30 = 2, 1 5 6 PTTL a", "27", "-1"},
 		{"a member popped twice", "0 1 2 SADD a m n = 2, 0 3 5 SPOP a = n, 1 4 6 SPOP a", "m", "n"},
 		{"an ID that runs back", "0 1 9 XADD a * f v = 9-1, 1 2 3 XLEN a = 1, 1 4 5 XADD a * f w", "10-0", "9-0"},
+		{"a failed write that returns", failedIncrement + "1 7 8 SET a 100 = OK, 1 9 10 GET a", "100", "107"},
+		{"a failed write that runs twice", failedIncrement + "1 7 8 GET a = 5, 1 9 10 GET a", "12", "19"},
+		{"a failed write that is undone", failedIncrement + "1 7 8 GET a = 12, 1 9 10 GET a", "12", "5"},
+		{"a failed write that an update has missed", failedIncrement + "1 7 8 INCR a = 6, 1 9 10 GET a", "6", "13"},
+		{"a failed write that only an older one follows", failedIncrement + "2 5 8 SET a 100 = OK, 1 9 10 GET a", "107", "12"},
+		{"a failed write that another key's follows", failedIncrement + "1 7 8 SET b v = OK, 1 9 10 GET a = 5, 1 11 12 GET a", "12", "7"},
+		{"failed writes out of order", failedIncrement + "1 7 8 SET a 100 = UNCERTAIN, 2 9 10 GET a", "100", "107"},
+		{"a refused write that runs", "0 1 4 SET a v = OK, 1 2 3 GET a = v, 1 5 6 DEL a = NOQUORUM, 1 7 8 GET a", "v", "nil"},
+		{"half a failed transaction", "0 1 3 MSET a v b v = UNCERTAIN, 1 2 4 GET a = nil, 1 5 6 MGET a b", "[v v]", "[v nil]"},
 	} {
 		if err := Check(parseHistory(c.history + " = " + c.right)); err != nil {
 			t.Errorf("without %s: %v", c.name, err)
@@ -64,6 +79,8 @@ func TestNoVerdictIsNoPass(t *testing.T) {
 	t.Parallel()
 	failed := parseHistory("0 1 3 INCR a = 1, 1 2 4 INCR a = 2")
 	failed[0].errs[1] = io.EOF
+	slow := parseHistory("0 1 3 INCR a = 1, 1 2 9 INCR a = 2")
+	slow[0].ops[1][0].target.LongestWait = 5 * time.Millisecond
 	hard := "0 98 99 GET a = never"
 	for i := range 40 {
 		hard += fmt.Sprintf(", 1 %d 90 SET a v%d = OK", i, i)
@@ -74,6 +91,7 @@ func TestNoVerdictIsNoPass(t *testing.T) {
 		{Check(nil), errNoRace},
 		{Check(parseHistory("0 1 2 INCR a = 1, 1 3 4 INCR a = 2")), errNoRace},
 		{Check(failed), io.EOF},
+		{Check(slow), errSlow},
 		{checkWithin(parseHistory(hard), time.Millisecond), errUndecided},
 		{nested, refusal},
 	} {

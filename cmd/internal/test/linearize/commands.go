@@ -24,7 +24,7 @@ const (
 var kindOf = func() map[string]string {
 	kinds := map[string]string{}
 	for kind, names := range map[string]string{
-		"string": "GET STRLEN GETSET GETDEL CAS INCR APPEND",
+		"string": "GET STRLEN GETSET GETDEL CAS INCR INCRBY APPEND",
 		"hash":   "HSET HINCRBY HDEL HGET HMGET HLEN HVALS",
 		"list":   "RPUSH LPUSH LPOP LTRIM LLEN LRANGE",
 		"set":    "SADD SREM SPOP SISMEMBER SCARD SMEMBERS",
@@ -75,11 +75,13 @@ func (e *execution) runOnString(v *value, name string, args []string) string {
 			*v = newString(args[1])
 		}
 	case "INCR":
+		return e.runOnString(v, "INCRBY", []string{"1"})
+	case "INCRBY":
 		n, err := strconv.Atoi(cmp.Or(v.text, "0"))
 		if err != nil {
 			return notInteger
 		}
-		v.text = strconv.Itoa(n + 1)
+		v.text = strconv.Itoa(n + number(args[0]))
 		return v.text
 	case "APPEND", "STRLEN":
 		v.text += strings.Join(args, "")

@@ -121,7 +121,7 @@ var twoKeyMixes = []Mix{
 	},
 }
 
-// Mixes returns all mixes but the [WaitingMixes].
+// Mixes returns all mixes but the [WaitingMixes] and [FaultMixes].
 func Mixes() []Mix {
 	all := slices.Clone(oneKeyMixes)
 	for _, m := range twoKeyMixes {
@@ -151,6 +151,30 @@ func WaitingMixes() []Mix {
 		{Name: "slow-pipeline", steps: slow + " | PEXPIRE a $ms | PTTL a, INCR a | " + slow + " | LIMIT a $ms | PEXPIRE a $ms, LIMIT a $ms, INCR a, GET a", last: last},
 		{Name: "paused-lock", steps: pause + "SET a $v NX PX $ms; PTTL a, " + lock, last: last},
 		{Name: "paused-limiter", steps: pause + "LIMIT a $ms; PTTL a, " + limiter, last: last},
+	}
+}
+
+// FaultMixes returns the mixes for a failing server. The model can run their writes without knowing the replies, and they
+// keep no state in a connection.
+func FaultMixes() []Mix {
+	const (
+		numbers   = "SET a $n; SET b $n"
+		transfers = "MULTI INCRBY x 7 & INCRBY y -7, MULTI GET x & SET y $n, MULTI DEL x & INCR y, SET x $n, MULTI GET a & GET b"
+		pipelines = "INCRBY x 7 | INCRBY y 7 | GET x, SET x $n | MULTI INCR x & INCR y, MSET a $n b $n | EVAL INCR y, GET x | GET y"
+	)
+	return []Mix{
+		{Name: "set", first: setA, steps: "SET a $v, SET a $v, GET a", last: getA},
+		{Name: "counter", first: "SET a $n", steps: "SET a $n, INCRBY a 7, INCRBY a 7, DEL a, GET a", last: getA},
+		{Name: "list", first: "RPUSH a $v $v $v", steps: "RPUSH a $v, LPUSH a $v, LPOP a, LPOP a, LRANGE a 0 -1", last: listA},
+		{Name: "hash", steps: "HSET a $m $v, HDEL a $m, HINCRBY a n 7, HSET a n $n, DEL a, HVALS a", last: "HVALS a"},
+		{Name: "mset", first: numbers, steps: "MSET a $n b $n, MSET a $n b $n, INCR x, DEL a b, MGET a b", last: getBoth},
+		{Name: "multi", first: numbers, steps: transfers, last: getBoth},
+		{Name: "multi-cross", CrossSlot: true, first: numbers, steps: transfers, last: getBoth},
+		{Name: "script-one-write", first: "SET a $n", steps: "EVAL INCRBY a 7, EVAL GET a & SET a $n, SET a $n, EVAL_RO GET a", last: getA},
+		{Name: "script-writes", first: numbers, steps: "EVAL INCRBY x 7 & INCRBY y -7, EVAL GETSET x $n & DEL y, SET x $n, MGET a b", last: getBoth},
+		{Name: "pipe-list", steps: "RPUSH a $v | RPUSH a $v | LPOP a, HSET b $m $v | RPUSH a $v, LPOP a | HVALS b, LRANGE a 0 -1", last: listA + "; HVALS b"},
+		{Name: "pipe", first: numbers, steps: pipelines, last: getBoth},
+		{Name: "pipe-cross", CrossSlot: true, Strict: true, first: numbers, steps: pipelines, last: getBoth},
 	}
 }
 

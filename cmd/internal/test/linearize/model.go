@@ -13,6 +13,7 @@ type state struct {
 	keys     [4]value
 	sessions [clients]session
 	timeline
+	ended bool // only the uncertain writes that have never taken effect are left
 }
 
 // timeline is what the order so far says about the time. A write takes effect at one instant between its call and its reply, and
@@ -21,6 +22,7 @@ type state struct {
 type timeline struct {
 	nextWrite   [4]time.Duration // of each key, at the earliest
 	pausedUntil time.Duration    // likewise
+	newestWrite [4]int64         // the latest tick at which one of the key's writes was sent
 }
 
 type session struct {
@@ -35,7 +37,7 @@ var model = (&porcupine.NondeterministicModel{
 	Step: func(before, op, _ any) []any { return before.(state).step(op.(*operation)) },
 	Equal: func(x, y any) bool {
 		a, b := x.(state), y.(state)
-		return a.sessions == b.sessions && a.timeline == b.timeline && slices.EqualFunc(a.keys[:], b.keys[:], func(v, w value) bool {
+		return a.sessions == b.sessions && a.timeline == b.timeline && a.ended == b.ended && slices.EqualFunc(a.keys[:], b.keys[:], func(v, w value) bool {
 			return v.head == w.head && slices.Equal(v.elements, w.elements)
 		})
 	},
@@ -55,23 +57,36 @@ func (s state) hash() (sum uint64) {
 	return sum
 }
 
+// historyEnd follows all replies. An uncertain write that has had no effect is ordered after it, so that the search
+// need not try every place for doing nothing.
+var historyEnd = new(operation)
+
 // step returns the states that can follow an operation: none if its replies are impossible.
 func (s state) step(op *operation) (next []any) {
-	if s.sessions[op.client].pipelined != op.position {
-		return nil
+	if s.ended = s.ended || op == historyEnd; s.ended {
+		return []any{s}
 	}
-	s.sessions[op.client].pipelined = (op.position + 1) % op.pipeline
-	if op.pending {
+	if op.err == nil {
+		if s.sessions[op.client].pipelined != op.position {
+			return nil
+		}
+		s.sessions[op.client].pipelined = (op.position + 1) % op.pipeline
+	}
+	if op.pending && op.err == nil {
 		next = append(next, s)
 	}
 	written, began := s.writtenBy(op), op.sent.time
 	for _, key := range written {
+		if op.err != nil && s.newestWrite[key] > op.answered.tick {
+			return nil // an uncertain write never follows one that was sent after its error
+		}
 		began = max(began, s.nextWrite[key], s.pausedUntil)
 	}
 	for _, s := range s.expiries(op, began) {
 		if e := (execution{state: &s, op: op, began: began}); e.matches() {
 			for _, key := range written {
 				s.nextWrite[key] = began + e.took
+				s.newestWrite[key] = max(s.newestWrite[key], op.sent.tick)
 			}
 			next = append(next, s)
 		}
@@ -129,8 +144,14 @@ type execution struct {
 	observed string
 }
 
-// matches runs the operation, and reports whether the model's replies are the server's.
+// matches runs the operation, and reports whether the model's replies are the server's. An uncertain write may have any.
 func (e *execution) matches() bool {
+	if e.op.err != nil {
+		for _, args := range e.op.commands {
+			e.run(args...)
+		}
+		return true
+	}
 	aborted := false
 	if s := e.session(); e.op.wrapper == "MULTI" {
 		aborted, s.dirty, s.watches = s.dirty, false, [4]bool{}

@@ -41,6 +41,12 @@ type Target struct {
 	Skew time.Duration
 	// LargeBytes is the length of a large value.
 	LargeBytes int
+	// Failing names the server whose clients may get errors, and wait for any time; "": none. Only [FaultMixes] allow one.
+	Failing string
+	// LongestWait limits the wait for a reply of the other servers; 0: no limit.
+	LongestWait time.Duration
+	// Epoch is when the times in a report begin; zero: with their history.
+	Epoch time.Time
 }
 
 // Recorder is a group of clients, which record one history at a time.
@@ -81,8 +87,8 @@ type History struct {
 	unique, ticks atomic.Int64
 
 	// Each client writes only its own entries.
-	ops  [clients][]operation
-	errs [clients]error
+	ops  [clients][]operation // without those that have failed and have had no effect
+	errs [clients]error       // not those of the failing server
 }
 
 type operation struct {
@@ -93,8 +99,17 @@ type operation struct {
 	position, pipeline int // its index in its pipeline, and the pipeline's length
 	sent, answered     moment
 	target             *Target
-	pending            bool // the history was cut before the reply, so it need not have taken effect
+	pending            bool  // the history was cut before the reply, so it need not have taken effect
+	err                error // instead of replies
 }
+
+// isUncertain reports whether the operation is a write that has failed, but may take effect all the same.
+func (op operation) isUncertain() bool {
+	refusal, isReply := errors.AsType[redis.Error](op.err)
+	return op.err != nil && op.mayWrite() && (!isReply || strings.HasPrefix(string(refusal), "UNCERTAIN"))
+}
+
+func (op operation) wait() time.Duration { return op.answered.time - op.sent.time }
 
 // moment has a tick beside the time, because in a simulation consecutive events can have the same time.
 type moment struct {
@@ -106,20 +121,29 @@ func (h *History) now() moment { return moment{h.ticks.Add(1), time.Since(h.bega
 
 // Record races the clients on two new keys, which it leaves behind.
 func (r *Recorder) Record(m Mix) *History {
-	first := &r.clients[0]
-	tagA, tagB := first.rng.Uint64(), first.rng.Uint64()
-	if !m.CrossSlot {
-		tagB = tagA
+	return r.RecordAt(m, fmt.Sprintf("{%x}", r.clients[0].rng.Uint64()))
+}
+
+// RecordAt is Record with a given hash tag for the first key. No other history may have that tag.
+func (r *Recorder) RecordAt(m Mix, tag string) *History {
+	first, otherTag := &r.clients[0], tag
+	if m.CrossSlot {
+		otherTag = fmt.Sprintf("{%x}", first.rng.Uint64())
 	}
-	h := &History{mix: m, began: time.Now(), keys: []string{fmt.Sprintf("{%x}a0", tagA), fmt.Sprintf("{%x}b0", tagB)}}
+	h := &History{mix: m, began: cmp.Or(first.Epoch, time.Now()), keys: []string{tag + "a0", otherTag + "b0"}}
 	h.filler = strings.Repeat("_", first.LargeBytes)
-	first.runStep(h, m.first)
+	first.runStep(h, first.pickServer(h), m.first)
 	r.race(h)
-	first.runStep(h, m.last)
-	if errors.Join(h.errs[:]...) != nil {
-		r.Close() // replies may be left unread
-	}
+	first.runStep(h, first.pickServer(h), m.last)
 	return h
+}
+
+// Reread adds reads of the keys through each server to a history. A failed write may show only after a repair.
+func (r *Recorder) Reread(h *History) {
+	first := &r.clients[0]
+	for _, server := range first.Servers(h.mix, h.keys[0]) {
+		first.runStep(h, server, h.mix.last)
+	}
 }
 
 func (r *Recorder) race(h *History) {
@@ -139,7 +163,7 @@ func (r *Recorder) race(h *History) {
 				if c.rng.IntN(3) == 0 {
 					time.Sleep(time.Duration(c.rng.Int64N(int64(c.RoundTrip))))
 				}
-				c.runStep(h, c.pick(choices))
+				c.runStep(h, c.pickServer(h), c.pick(choices))
 			}
 		})
 	}
@@ -150,9 +174,18 @@ func (r *Recorder) race(h *History) {
 
 func (c *client) pick(from []string) string { return from[c.rng.IntN(len(from))] }
 
-// runStep records a step, unless the client has met an error.
-func (c *client) runStep(h *History, step string) {
-	server, order := c.pick(c.Servers(h.mix, h.keys[0])), c.pick([]string{"ab", "ba"})
+// pickServer keeps every second client away from the failing server, which could otherwise hold up all of them. The
+// others go there for half of their steps.
+func (c *client) pickServer(h *History) string {
+	if c.Failing != "" && c.id%2 == 1 && c.rng.IntN(2) == 0 {
+		return c.Failing
+	}
+	return c.pick(slices.DeleteFunc(slices.Clone(c.Servers(h.mix, h.keys[0])), func(server string) bool { return server == c.Failing }))
+}
+
+// runStep records a step up to its first error, unless the client has met an unexpected error before.
+func (c *client) runStep(h *History, server, step string) {
+	order := c.pick([]string{"ab", "ba"})
 	for pipeline := range strings.SplitSeq(step, ";") {
 		if pipeline == "" || h.errs[c.id] != nil {
 			return
@@ -163,8 +196,13 @@ func (c *client) runStep(h *History, step string) {
 				r.commands[i] = slices.Concat(each(args, func(word string) []string { return c.expand(h, word, order) })...)
 			}
 		}
-		if err := c.exchange(h, server, requests); err != nil {
-			h.errs[c.id] = fmt.Errorf("%s at %s: %w", abbreviate(fmt.Sprint(requests)), server, err)
+		ops := c.exchange(h, server, requests)
+		h.add(ops)
+		if at := slices.IndexFunc(ops, func(op operation) bool { return op.err != nil }); at >= 0 {
+			if server != c.Failing {
+				h.errs[c.id] = fmt.Errorf("%s: %w", ops[at].describeCall(), ops[at].err)
+			}
+			return
 		}
 	}
 }
@@ -201,37 +239,84 @@ func (c *client) expand(h *History, word, order string) (args []string) {
 	return []string{word}
 }
 
-// exchange sends a pipeline, and records its replies as they arrive.
-func (c *client) exchange(h *History, server string, requests []request) (err error) {
+// add records a pipeline. Only its successful requests have to keep their order.
+func (h *History) add(pipeline []operation) {
+	succeeded := slices.DeleteFunc(slices.Clone(pipeline), func(op operation) bool { return op.err != nil })
+	for i, op := range succeeded {
+		op.position, op.pipeline = i, len(succeeded)
+		h.ops[op.client] = append(h.ops[op.client], op)
+	}
+	for _, op := range pipeline {
+		if op.isUncertain() {
+			h.ops[op.client] = append(h.ops[op.client], op)
+		}
+	}
+}
+
+// errNotSent stands for a refusal, because a request without a connection has no effect either.
+const errNotSent = redis.Error("not sent")
+
+// exchange sends a pipeline, and notes its replies as they arrive.
+func (c *client) exchange(h *History, server string, requests []request) (ops []operation) {
+	conn, lost := c.connect(server)
+	encoded, sent := each(requests, h.encode), h.now()
+	if lost == nil {
+		lost = send(conn, slices.Concat(encoded...))
+	}
+	for i, r := range requests {
+		op := operation{request: r, client: c.id, server: server, sent: sent, target: &c.Target}
+		var reply any
+		if lost == nil {
+			reply, lost = receiveLast(conn, len(encoded[i]))
+		}
+		if op.err = lost; lost == nil {
+			op.replies, op.err = h.decode(r, reply)
+		} else {
+			c.hangUp(server)
+		}
+		op.answered = h.now()
+		ops = append(ops, op)
+	}
+	return ops
+}
+
+func (c *client) connect(server string) (redis.Conn, error) {
 	if c.conns[server] == nil {
 		socket, err := c.Dial(server)
 		if err != nil {
-			return err
+			return nil, fmt.Errorf("%w: %w", errNotSent, err)
 		}
 		c.conns[server] = redis.NewConn(socket, replyLimit, replyLimit)
 	}
-	conn, encoded, sent := c.conns[server], each(requests, h.encode), h.now()
-	for _, args := range slices.Concat(encoded...) {
+	return c.conns[server], nil
+}
+
+// hangUp closes a connection that has failed. It waits for what a dead server may have sent to the others, since nothing
+// can keep a newer write from overtaking that.
+func (c *client) hangUp(server string) {
+	if conn := c.conns[server]; conn != nil {
+		conn.Close()
+		delete(c.conns, server)
+		time.Sleep(c.RoundTrip)
+	}
+}
+
+func send(conn redis.Conn, commands [][]string) (err error) {
+	for _, args := range commands {
 		err = cmp.Or(err, conn.Send(args[0], redis.Args{}.AddFlat(args[1:])...))
 	}
-	if err := cmp.Or(err, conn.Flush()); err != nil {
-		return err
-	}
-	for i, r := range requests {
-		var reply any
-		for range encoded[i] { // the last reply counts
-			reply, err = conn.Receive()
-			if refusal, is := errors.AsType[redis.Error](err); is {
-				reply = refusal
-			} else if err != nil {
-				return err
-			}
+	return cmp.Or(err, conn.Flush())
+}
+
+// receiveLast returns the last of n replies, which may be a [redis.Error].
+func receiveLast(conn redis.Conn, n int) (reply any, err error) {
+	for range n {
+		reply, err = conn.Receive()
+		if refusal, is := errors.AsType[redis.Error](err); is {
+			reply = refusal
+		} else if err != nil {
+			return nil, err
 		}
-		op := operation{request: r, client: c.id, server: server, position: i, pipeline: len(requests), sent: sent, answered: h.now(), target: &c.Target}
-		if op.replies, err = h.decode(r, reply); err != nil {
-			return err
-		}
-		h.ops[c.id] = append(h.ops[c.id], op)
 	}
-	return nil
+	return reply, nil
 }

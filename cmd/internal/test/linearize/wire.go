@@ -74,6 +74,9 @@ func (h *History) decode(r request, reply any) (texts []string, err error) {
 	if r.wrapper == "" {
 		replies = []any{reply}
 	}
+	if refusal, is := reply.(redis.Error); is && r.wrapper != "" {
+		return nil, refusal
+	}
 	if len(replies) != len(r.commands) {
 		return nil, fmt.Errorf("%s", reply)
 	}
