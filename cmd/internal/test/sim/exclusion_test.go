@@ -19,7 +19,7 @@ import (
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
-var simAllRows = flag.Bool("sim.allrows", false, "with sim.seed, run all rows of TestMutualExclusion, not only those that the seed draws")
+var simAllRows = flag.Bool("sim.allrows", false, "with sim.seed, run all rows of TestMutualExclusion and TestOneRedisBesideOneFault, not only those that the seed draws")
 
 const (
 	// faultBegins is when a fault begins, after the load.
