@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/leadership"
 	"github.com/dynaring/dynaring/coordinator/leadership/driver"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -50,12 +51,23 @@ func (c *Coordinator) openRead(node string, request []byte, to route.Answerer) r
 
 // OpenCopy returns the request for the replica, and its Answerer, for a copy or a hint that a node has sent. The answer
 // says which of that node's terms are revoked once the copy is stored. So whoever revokes a term later sees each copy that
-// has passed (rule 5 of package leadership).
-func (c *Coordinator) OpenCopy(node string, kind uint8, body []byte, to route.Answerer) ([]byte, route.Answerer) {
-	if to = (&revokingAnswerer{to, c.Leadership, node}); kind == peer.KindApply {
-		return c.CountCopy(node, body, to)
+// has passed (rule 5 of package leadership). The Answerer is nil if the copy is not admitted, and has its answer.
+func (c *Coordinator) OpenCopy(in quorum.Copy, to route.Answerer) ([]byte, route.Answerer) {
+	body, ok := c.Admit(in, to)
+	if !ok {
+		return nil, nil
+	}
+	if to = (&revokingAnswerer{to, c.Leadership, in.From}); in.Kind == peer.KindApply {
+		return c.CountCopy(in.From, body, to)
 	}
 	return body, to
+}
+
+// TakeEarlyReply is [peer.Options.OnEarlyReply].
+func (c *Coordinator) TakeEarlyReply(node string, body []byte) {
+	if !c.TakeAdmission(body) {
+		c.Forwarder.TakeEarlyReply(node, body)
+	}
 }
 
 // revokingAnswerer adds to an answer which terms of the asker are revoked.

@@ -18,9 +18,11 @@ type lane struct {
 	counts  laneCounts
 
 	// turn is a mutex that can be waited for with a timeout. The run goroutine holds it while it works.
-	turn  chan struct{}
-	group group
-	locks slotLocks
+	turn    chan struct{}
+	group   group
+	locks   slotLocks
+	holding holding
+	parking parking
 
 	groupBegan   atomic.Int64 // Unix ms at which the group began whose writes are not visible yet; 0: none
 	syncingSince atomic.Int64 // Unix ns at which the commit began that the syncer waits for; 0: none
@@ -34,7 +36,7 @@ func newLane(r *Replica, w *merkle.Writer) *lane {
 	l := &lane{r: r, free: make(chan []work, softMaxCommits), turn: make(chan struct{}, 1)}
 	l.queue.init()
 	l.commits.init()
-	l.group = group{r: r, index: make(map[uint64]int32), floors: make(map[uint16]uint64), tree: w}
+	l.group, l.holding.byRow, l.parking.wanted = newGroup(r, w), map[uint64]*heldGroup{}, map[uint64]struct{}{}
 	return l
 }
 
@@ -116,6 +118,7 @@ func (r *Replica) inLane(slot uint16, fn func(*lane) error) error {
 	done := make(chan error, 1)
 	r.pushToLane(r.LaneOf(slot), work{ops: 1, visit: func(l *lane, err error) {
 		if err == nil {
+			l.holding.outdateAll()
 			err = fn(l)
 		}
 		done <- err

@@ -50,8 +50,9 @@ func (r *Replica) PauseLanes(ctx context.Context) error {
 func visitLanes(ctx context.Context, lanes []*lane, push func(*queue, work) bool, stay func()) error {
 	arrived := make(chan error, len(lanes))
 	visit := work{
-		visit: func(_ *lane, err error) {
+		visit: func(l *lane, err error) {
 			if arrived <- err; err == nil {
+				l.holding.outdateAll()
 				stay()
 			}
 		},

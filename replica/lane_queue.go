@@ -24,6 +24,7 @@ type queue struct {
 	ops      int
 	bytes    int
 	closed   bool
+	poked    bool
 }
 
 func (q *queue) init() {
@@ -65,14 +66,24 @@ func (q *queue) pushFront(w work) bool {
 	return true
 }
 
-// wait waits for work. It returns false once q is closed and drained.
+// wait waits for work, or a poke. It returns false once q is closed and drained.
 func (q *queue) wait() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for len(q.works) == 0 && !q.closed {
+	for len(q.works) == 0 && !q.closed && !q.poked {
 		q.notEmpty.Wait()
 	}
-	return len(q.works) > 0
+	wasPoked := q.poked
+	q.poked = false
+	return len(q.works) > 0 || wasPoked
+}
+
+// poke ends the current or the next wait. It never blocks.
+func (q *queue) poke() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.poked = true
+	q.notEmpty.Signal()
 }
 
 // popGroup moves the next group of work to dst, which is empty.

@@ -201,6 +201,9 @@ func (r *Replica) refuseAll() {
 	}
 }
 
+// FollowersSync reports whether a copy is acknowledged only after a sync.
+func (r *Replica) FollowersSync() bool { return r.durability == storage.Always }
+
 // DiskHangs reports whether a sync of the disk is overdue by more than extra, or has just been.
 func (r *Replica) DiskHangs(extra time.Duration) bool {
 	now := time.Now()

@@ -4,11 +4,12 @@
 //
 //	forward.go       the origin's side: [Forwarder.Forward]
 //	reroute.go       trying another node, and hedging reads
-//	fence.go         repeating a SET whose leader is lost
+//	settle.go        what has become of writes whose leader is lost
+//	fence.go         repeating a SET instead, beside nodes of release 0.14
 //	serve.go         the receiver's side: a bounded queue, workers, and the [Executor]
 //	exec.go          [Exec] and its wire format
 //	chunk_server.go  replies too large for one message, which chunk_client.go pulls
 //
 // A forwarded command is never forwarded again, and a write that may have started on some node is
-// never sent a second time without a fence. The package does not know what any command does.
+// never sent a second time unless it is settled or fenced. The package does not know what any command does.
 package forward

@@ -51,6 +51,9 @@ func (s *ballots) init() {
 
 // mayCountOwnVote reports whether a frame has only writes, to slots that this node owns.
 func (d *forwardDriver) mayCountOwnVote(c *execCall) bool {
+	if d.fw.leadership.HoldsWrites() {
+		return false
+	}
 	for _, i := range c.idx {
 		if cmd := &d.x.Commands[i]; cmd.Class == command.Reading && !cmd.InTxn && !cmd.AmongWrites || !d.fw.router.Owns(cmd.Slot) {
 			return false

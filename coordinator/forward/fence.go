@@ -30,13 +30,14 @@ func (d *forwardDriver) setOrder(c *execCall) {
 		ordered, sets = ordered || cmd.Ordered, sets || cmd.Ordered && cmd.Class == command.Blind
 	}
 	c.ordered, c.fence, c.abandoned = ordered, 0, false
-	if c.ordered && sets {
+	holds := d.fw.leadership.HoldsWrites() // then a SET has a receipt instead, and waits for its leader
+	if c.ordered && sets && !holds {
 		c.fence = d.fw.replica.Timestamp() + hlc.TimestampAt((d.window + c.hedgeAt.Sub(c.Sent)).Milliseconds())
 	}
 	c.lastResort = d.fw.router.Status(c.Node).IsFailing()
 	c.relayed = d.fw.router.RelayTo(c.Node) != ""
 	d.x.Ordered, d.x.Fence = c.ordered, c.fence
-	d.x.Bypass = c.ordered && d.fw.router.AnyStatus(d.x.Unreachable, isSilent)
+	d.x.Bypass = c.ordered && !holds && d.fw.router.AnyStatus(d.x.Unreachable, isSilent)
 }
 
 func isSilent(s route.Status) bool { return s.Contact == route.Paused || s.Contact == route.Silent }
@@ -61,10 +62,7 @@ func (d *forwardDriver) failOverWrites() {
 		if c.fence == 0 || c.hedgeAt.IsZero() || !d.isLost(c) || d.fw.replica.Timestamp() < c.fence || len(d.unrepeatableKeys(c)) > 0 {
 			continue
 		}
-		c.abandoned, c.hedgeAt = true, time.Time{}
-		for _, i := range c.idx {
-			d.commands[i].pending--
-		}
+		d.abandonCall(c)
 		d.repeatFrame(c)
 	}
 }

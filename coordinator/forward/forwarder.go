@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/coordinator/leadership/driver"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/panics"
@@ -36,6 +37,7 @@ type Forwarder struct {
 	replica *replica.Replica
 
 	leadership *driver.Node
+	quorums    *quorum.Quorums
 
 	ballots ballots
 	queue   jobQueue
@@ -55,7 +57,9 @@ func New(opts Options, router *route.Router, r *replica.Replica) *Forwarder {
 }
 
 // SetLeadership must precede any use of the Forwarder.
-func (fw *Forwarder) SetLeadership(n *driver.Node) { fw.leadership = n }
+func (fw *Forwarder) SetLeadership(n *driver.Node, q *quorum.Quorums) {
+	fw.leadership, fw.quorums = n, q
+}
 
 // SetExecutor sets what runs forwarded commands. Until it is set, they are refused as loading.
 func (fw *Forwarder) SetExecutor(x Executor) { fw.queue.executor.Store(&x) }

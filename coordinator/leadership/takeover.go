@@ -21,6 +21,7 @@ type takeovers struct {
 	fenced    map[string]bool     // the absent nodes that the required takeover covers
 	covered   map[string]handover // each rival's last handover for which a takeover was required
 	handovers uint64              // how often this node has given up slots whose commits may not be over
+	dropped   Term                // the last that a [Drop] has revoked
 }
 
 // takeover is the one that runs.
@@ -65,6 +66,36 @@ func (LockLost) apply(m *Machine) {
 	m.takeovers.needsRecovery = true
 	m.requireTakeover()
 	m.beginTerm(m.terms.Own + 1)
+}
+
+// Drop says that this node has not stored a write of some term, whose copies a member may have admitted. It revokes all its
+// terms, so that the takeover finds each such write, and the writes that have built on this one are dropped too.
+type Drop struct{ Term Term }
+
+func (e Drop) apply(m *Machine) {
+	if e.Term <= m.takeovers.dropped {
+		return
+	}
+	m.takeovers.dropped = m.terms.Own
+	m.takeovers.handovers++
+	m.requireTakeover()
+	m.revoke(m.self, m.terms.Own)
+}
+
+// Depose runs the takeover that revokes the terms of an absent node, although this one claims none of its slots. It leads to an
+// [Open] without slots, or a [Finish].
+type Depose struct {
+	ID   ID
+	Node string
+}
+
+func (e Depose) apply(m *Machine) {
+	if !m.terms.IsAbsent(e.Node) {
+		m.emit(Finish{ID: e.ID, Result: Retry})
+		return
+	}
+	m.fence(e.Node)
+	Acquire{ID: e.ID}.apply(m)
 }
 
 // Connected says that a connection to a peer is new. The peer may have restarted, or have led this node's slots beyond a

@@ -195,3 +195,8 @@ func (EndTerm) apply(m *Machine) { m.beginTerm(m.terms.Own + 1) }
 type Abandon struct{ Term Term }
 
 func (e Abandon) apply(m *Machine) { m.revoke(m.self, e.Term) }
+
+// Revoke revokes a node's terms up to one, which that node has given up, or in which it is absent.
+type Revoke struct{ NodeTerm }
+
+func (e Revoke) apply(m *Machine) { m.revoke(e.Node, e.Term) }

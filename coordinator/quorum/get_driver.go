@@ -28,6 +28,7 @@ type readDriver struct {
 	beforeWrite bool            // it reads for a write, so a fallback coordinator's own replica is brought up to date too
 	term        leadership.Term // if it is not 0, the write is an update, so fallbacks count only as in leader_fence.go
 	sentAt      hlc.Timestamp   // before the first request of that update
+	bypass      bool            // as in [Request]
 	onlyQuorum  bool            // no group seeks hints
 	items       []readItem
 	groups      []readGroup

@@ -53,7 +53,7 @@ func (q *Quorums) validAt(term leadership.Term) hlc.Timestamp {
 // BackdateFor returns the [replica.Update.Backdate] of an optimistic transaction's operation. Unless this node has a lease on the
 // key, a quorum read or another leader validates the transaction afterwards, and so the present time will do.
 func (q *Quorums) BackdateFor(key wire.Key) hlc.Timestamp {
-	if !q.holdsLease(key.Slot) {
+	if !q.holdsLease(key.Slot) || q.leadership.HoldsWrites() {
 		return 0
 	}
 	return q.validAt(q.leadership.Term())
@@ -63,6 +63,8 @@ func (q *Quorums) BackdateFor(key wire.Key) hlc.Timestamp {
 // common timestamp, so that a transaction on the other side of a partition wins against all of them or against none.
 func (b *batch) backdate(op operation) hlc.Timestamp {
 	switch {
+	case b.q.leadership.HoldsWritesIn(b.term):
+		return 0
 	case b.validAt != 0 && (b.isLeased(op) || b.q.holdsLease(op.Update.Key.Slot)):
 		return b.validAt
 	case op.Update.InTxn:

@@ -128,7 +128,7 @@ func (b *batch) fence(ctx context.Context, needsLeader func(*Write) bool) {
 			}
 			revoked = again.Revoked
 		}
-		for n := 0; revoked && n < len(g.cells); n++ {
+		for n := 0; revoked && !b.hold.isUsed() && n < len(g.cells); n++ {
 			inDoubt = append(inDoubt, g.cells[n].Key.Slot)
 		}
 	}

@@ -162,7 +162,7 @@ func (q *Quorums) slotsThatLack(ctx context.Context, owner string, slots []uint1
 		},
 		Answer: func(_ int, all []merkle.Leaves, _ error) bool {
 			for _, leaves := range all {
-				if !q.replica.HoldsLeaves(leaves) {
+				if q.replica.AwaitHeld(leaves.Slot); !q.replica.HoldsLeaves(leaves) {
 					lacking = append(lacking, leaves.Slot)
 				}
 			}
@@ -191,7 +191,7 @@ func (b *batch) noteLeaderless() {
 // leader's term ends.
 func (b *batch) mayPassLeases() bool {
 	return slices.ContainsFunc(b.live, func(op operation) bool {
-		return op.Mode != Committed && (b.term == 0 || !op.NeedsLeader() && !op.Update.InTxn)
+		return op.Mode != Committed && (b.term == 0 || !op.NeedsLeader() && !op.Update.InTxn && !(op.Ordered && b.hold.isUsed()))
 	})
 }
 

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -12,8 +13,8 @@ import (
 // next to each other, and are applied atomically.
 func (l *Leader) Commit(ctx context.Context, req Request, writes []Write) {
 	defer panics.Escalate()
-	if l.spansLanes(writes) {
-		l.commitByLane(ctx, req, writes)
+	if l.q.spansLanes(writes) {
+		l.q.byLane(writes, func(some []Write) { l.Commit(ctx, req, some) })
 		return
 	}
 	b := l.q.admit(ctx, req, writes)
@@ -56,39 +57,41 @@ func (b *batch) readSlots(ctx context.Context) {
 }
 
 // spansLanes reports whether writes are on several of the replica's lanes.
-func (l *Leader) spansLanes(writes []Write) bool {
+func (q *Quorums) spansLanes(writes []Write) bool {
 	if len(writes) < 2 {
 		return false
 	}
-	first := l.q.replica.LaneOf(writes[0].Update.Key.Slot)
+	first := q.replica.LaneOf(writes[0].Update.Key.Slot)
 	for i := range writes {
-		if l.q.replica.LaneOf(writes[i].Update.Key.Slot) != first {
+		if q.replica.LaneOf(writes[i].Update.Key.Slot) != first {
 			return true
 		}
 	}
 	return false
 }
 
-// commitByLane runs each lane's writes as a batch of their own. A batch is sent once its last lane has
-// applied it, so later writes on a faster lane would overtake a transaction that they build on.
-func (l *Leader) commitByLane(ctx context.Context, req Request, writes []Write) {
-	byLane := map[int][]int{}
-	for i := range writes {
-		lane := l.q.replica.LaneOf(writes[i].Update.Key.Slot)
-		byLane[lane] = append(byLane[lane], i)
+// byLane runs each lane's writes as a batch of their own. A batch is sent once its last lane has
+// applied it, so later writes on a faster lane would overtake those that they build on.
+func (q *Quorums) byLane(writes []Write, run func([]Write)) {
+	laneOf := func(i int) int { return q.replica.LaneOf(writes[i].Update.Key.Slot) }
+	order, sorted := make([]int, len(writes)), make([]Write, len(writes))
+	for i := range order {
+		order[i] = i
 	}
-	var batches sync.WaitGroup
-	for _, indexes := range byLane {
-		batches.Go(func() {
-			some := make([]Write, len(indexes))
-			for n, i := range indexes {
-				some[n] = writes[i]
-			}
-			l.Commit(ctx, req, some)
-			for n, i := range indexes {
-				writes[i] = some[n]
-			}
-		})
+	slices.SortStableFunc(order, func(i, j int) int { return cmp.Compare(laneOf(i), laneOf(j)) })
+	var others sync.WaitGroup
+	from := 0
+	for n, i := range order {
+		if laneOf(i) != laneOf(order[from]) {
+			some := sorted[from:n]
+			others.Go(func() { run(some) })
+			from = n
+		}
+		sorted[n] = writes[i]
 	}
-	batches.Wait()
+	run(sorted[from:])
+	others.Wait()
+	for n, i := range order {
+		writes[i] = sorted[n]
+	}
 }

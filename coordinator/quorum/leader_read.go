@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -15,9 +16,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file orders reads (invariant: linearizability). Every write is visible, or prepared, at its slot's leader
+// This file orders reads (invariant: linearizability). Every write is visible, held or prepared at its slot's leader
 // before any other replica has it. So a read needs no write-back if the leader is in its quorum, and answers
-// only after the commit that it has prepared for the key.
+// only after the commit that it has prepared for the key, and after the held writes that another owner has shown.
 //
 // Another owner asks the leader as it would ask any peer. The leader never waits with that answer. If it cannot
 // vouch for a key at once, the command is redirected to it (route.RedirectError), and waits there.
@@ -36,13 +37,19 @@ func (l *Leader) IsCurrent(key wire.Key) bool {
 // isCurrent reports whether this node may answer a read of a key at once, as the leader of its slot.
 func (l *Leader) isCurrent(key wire.Key) bool {
 	order := l.q.leadership.OrderOf(key.Slot)
-	if order == driver.MustWait || l.participant.IsPrepared(key) {
+	if order == driver.MustWait || l.participant.IsPrepared(key) || l.mustAwaitHeld(key.Slot) {
 		return false
 	}
 	if order == driver.Unordered {
 		l.q.Counters.Unordered.Add(1)
 	}
 	return true
+}
+
+// mustAwaitHeld reports whether a read waits for a slot's held writes, although no other owner has shown them. Another owner may
+// have invalidated a client's cache for them already.
+func (l *Leader) mustAwaitHeld(slot uint16) bool {
+	return l.q.replica.Held(slot) != nil && (l.q.replica.MayShowHeld(slot) || l.q.mayBeCached())
 }
 
 // findLeaders fills in the Leader of each Ordered read, and waits until this node is current on the keys that it leads
@@ -96,15 +103,34 @@ func (l *Leader) awaitCurrent(keys []wire.Key, bypass bool) error {
 	for i := range keys {
 		slots[i] = keys[i].Slot
 	}
-	tenure, err := l.q.leadership.EnterOrder(slots, bypass)
-	if err != nil {
-		return err
+	for time.Now().Before(until) {
+		tenure, err := l.q.leadership.EnterOrder(slots, bypass)
+		if err != nil {
+			return err
+		}
+		l.q.leadership.Release(slots)
+		if tenure.Term == 0 {
+			l.q.Counters.Unordered.Add(uint64(len(keys)))
+		}
+		l.q.replica.AwaitHeld(slots...)
+		err = l.participant.AwaitPrepared(keys, until)
+		if err != nil || !l.q.leadership.HoldsWritesIn(tenure.Term) || l.q.leadership.Term() == tenure.Term { // else a takeover decides those writes
+			return err
+		}
 	}
-	l.q.leadership.Release(slots)
-	if tenure.Term == 0 {
-		l.q.Counters.Unordered.Add(uint64(len(keys)))
+	return route.ErrBusy
+}
+
+// awaitHeld comes before the leader reads an item again, of which a peer has shown more: rule 8 of package commitpoint. It fails if
+// this node no longer leads the slot, as after a drop.
+func (d *readDriver) awaitHeld(it *readItem) error {
+	if !it.ordered || !d.q.leadership.HoldsWrites() {
+		return nil
 	}
-	return l.participant.AwaitPrepared(keys, until)
+	if d.q.replica.AwaitHeld(it.key.Slot); !d.bypass && d.q.leadership.OrderOf(it.key.Slot) == driver.MustWait {
+		return &route.RedirectError{}
+	}
+	return nil
 }
 
 // awaitLeader reports whether a group waits for its leader's answer, which no hedge can replace. It gives up on a leader that fails.
@@ -143,7 +169,7 @@ func (d *readDriver) keepLeadersOrder(g *readGroup) {
 			it.err = d.redirectTo(it.leader)
 		case g.tally.succeeded&bit(0) != 0:
 			reread.Add(it.key.Slot)
-			it.err = d.leader.participant.AwaitPrepared([]wire.Key{it.key}, d.Last)
+			it.err = cmp.Or(d.leader.participant.AwaitPrepared([]wire.Key{it.key}, d.Last), d.awaitHeld(it))
 			d.rereadItem(g, at)
 		}
 	}

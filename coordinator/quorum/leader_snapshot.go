@@ -73,6 +73,10 @@ func (d *readDriver) rereadSnapshots(g *readGroup) {
 // waits for the rest. It never waits for a transaction that is still running.
 func (d *readDriver) rereadSnapshot(g *readGroup, slot uint16, from, to int) {
 	for late := false; !late; late = time.Now().After(d.Last) {
+		if err := d.awaitHeldIfShown(g, from, to); err != nil {
+			d.failItems(g.items[from:to], err)
+			return
+		}
 		prepared := d.q.opts.Locks.PreparedWrites(slot) // first: a transaction that has left these is in the seqlock
 		if d.q.replica.MayBeTorn(g.stamp) || slices.ContainsFunc(g.items[from:to], d.hasChanged) {
 			d.q.replica.ReadOnLane(slot, func() {
@@ -87,9 +91,24 @@ func (d *readDriver) rereadSnapshot(g *readGroup, slot uint16, from, to int) {
 		}
 		time.Sleep(commitPoll)
 	}
-	for _, n := range g.items[from:to] {
-		d.items[n].err = errCommitIsLate
+	d.failItems(g.items[from:to], errCommitIsLate)
+}
+
+func (d *readDriver) failItems(items []int32, err error) {
+	for _, n := range items {
+		d.items[n].err = err
 	}
+}
+
+// awaitHeldIfShown is awaitHeld for the snapshot g.items[from:to], if a peer has answered with more than the local replica.
+func (d *readDriver) awaitHeldIfShown(g *readGroup, from, to int) error {
+	for at := from; at < to; at++ {
+		it := &d.items[g.items[at]]
+		if slices.ContainsFunc(g.answers, func(c *readCall) bool { return !c.same && !it.local.Includes(c.got[at].Cell) }) {
+			return d.awaitHeld(it)
+		}
+	}
+	return nil
 }
 
 // hasSeenAny reports whether the local replica or a peer has answered the snapshot g.items[from:to] with one of

@@ -29,6 +29,8 @@ type Prepared struct {
 	// OnCopied, if the first Prepared has it, is called before any leader commits: see leader_announce.go. isComplete says that all other
 	// owners have stored their copies.
 	OnCopied func(isComplete bool)
+	// Admission, if the first Prepared has it, is the commit point: see hold_commit.go.
+	Admission *Admission
 
 	optional bool // the quorum need not include the leader, which holds no locks: see Relay
 }
@@ -38,6 +40,8 @@ type Replicated struct {
 	// OK: the cells of each slot are stored at its leader, and at W nodes in all. If not, any of the
 	// cells may be stored, and the caller has to write all of them again.
 	OK bool
+	// Dropped says why an Admission has not come, or not in time. The other fields are then zero.
+	Dropped Dropped
 	// Revoked: some quorum rests on nodes that had revoked the term.
 	Revoked bool
 	// Shadowed are the keys in which an older write hides the new one: see RestampRequests.
@@ -93,32 +97,18 @@ func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []
 		staged = staged || q.replica.AnyStaged(prepared[i].Cells)
 		extra += wire.StoreTime(prepared[i].Cells)
 	}
+	var first Prepared
+	if len(prepared) > 0 {
+		first = prepared[0]
+	}
+	if first.Admission != nil && !c.beginAdmission(first.Admission) {
+		return Replicated{Dropped: NotSent}
+	}
 	calls := c.startCommit(extra)
-	announces := len(prepared) > 0 && prepared[0].OnCopied != nil
-	if announces {
-		c.onProgress = c.Wake
-	}
-	if staged {
-		// A leader unlocks its slots once it has stored its copy. Writes that have waited for
-		// these locks must not reach the other owners while they are still staging the rows of
-		// the same collection.
-		for _, call := range calls {
-			call.deadline = c.Last
-		}
-		c.sendCoalesced(calls)
-		c.awaitCalls(ctx, calls, route.Status.IsReachable)
-	} else if announces {
-		c.sendCoalesced(calls)
-		c.awaitCalls(ctx, calls, isWell)
-	}
-	if announces {
-		defer c.announce(calls, prepared[0].OnCopied)()
-	}
-	if c.commitAtLeaders(prepared); !staged && !announces {
-		c.sendCoalesced(calls)
-	}
-	if len(prepared) > 0 && prepared[0].OnSent != nil {
-		prepared[0].OnSent()
+	if first.Admission == nil {
+		defer c.commitAtOnce(ctx, &first, prepared, calls, staged)()
+	} else if !c.commitOnAdmission(ctx, prepared, calls) {
+		return Replicated{Dropped: c.dropCommit(first.Admission)}
 	}
 	var otherSite *siteWait
 	if asked.TwoSites {
@@ -135,11 +125,14 @@ func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []
 		q.noteWait(v.Ring, waited)
 	}
 	ok := c.metAllQuorums()
+	if c.hold.isUsed() {
+		c.endHold(ok)
+	}
 	if !ok { // a lost leader decides that at once, but the other owners have yet to report their shadowed keys
 		c.awaitCalls(ctx, calls, route.Status.IsReachable)
 	}
 	revoked := false
-	for g := 0; ok && g < len(c.groups) && prepared[0].NeedsOwners; g++ {
+	for g := 0; ok && g < len(c.groups) && first.NeedsOwners; g++ {
 		replaced, late := c.judgeQuorum(&c.groups[g])
 		ok, revoked = q.mayReplace(replaced), revoked || late
 	}
@@ -147,6 +140,41 @@ func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	return Replicated{OK: ok, Revoked: revoked, Shadowed: slices.Clone(c.shadowed), Idle: idle, otherSite: otherSite, until: began.Add(q.router.Timeout() + extra)}
+}
+
+// commitAtOnce has the leaders and the other owners store cells that are committed already. end must be called once they have.
+func (c *commit) commitAtOnce(ctx context.Context, first *Prepared, prepared []Prepared, calls []*writeCall, staged bool) (end func()) {
+	announces := first.OnCopied != nil
+	if end = func() {}; announces {
+		c.onProgress = c.Wake
+	}
+	if staged {
+		// A leader unlocks its slots once it has stored its copy. Writes that have waited for
+		// these locks must not reach the other owners while they are still staging the rows of
+		// the same collection.
+		for _, call := range calls {
+			call.deadline = c.Last
+		}
+		c.sendCoalesced(calls)
+		c.awaitCalls(ctx, calls, route.Status.IsReachable)
+	} else if announces {
+		c.sendCoalesced(calls)
+		c.awaitCalls(ctx, calls, isWell)
+	}
+	if announces {
+		end = c.announce(calls, first.OnCopied)
+	}
+	if c.commitAtLeaders(prepared); !staged && !announces {
+		c.sendCoalesced(calls)
+	}
+	first.reportSent()
+	return end
+}
+
+func (p *Prepared) reportSent() {
+	if p.OnSent != nil {
+		p.OnSent()
+	}
 }
 
 func (c *commit) metAllQuorums() bool {
@@ -185,7 +213,7 @@ func (c *commit) startCommit(extra time.Duration) []*writeCall {
 	size := 0
 	for g := range c.groups {
 		group := &c.groups[g]
-		group.encode(c.purpose)
+		c.encode(group)
 		size += len(group.body)
 		group.calls[0].covered = true   // a hint cannot replace the leader's copy
 		if group.calls[0].owner == "" { // the ring has changed: the leader is not an owner, and covers for none
@@ -213,17 +241,31 @@ func (c *commit) commitAtLeaders(prepared []Prepared) {
 			if err == nil {
 				c.q.router.WriteWindow(leader).NoteProgress(time.Now())
 			}
-			c.Mu.Lock()
-			defer c.Mu.Unlock()
 			for g := range c.groups {
-				if group := &c.groups[g]; group.calls[0].node == leader {
-					if group.tally.recordAnswer(0, err == nil); err != nil && !route.MayBeOverload(err) {
-						group.tally.expected &^= bit(0)
-					}
-					c.decideGroup(g)
-				}
+				c.countLeader(g, leader, err)
 			}
 		})
+	}
+}
+
+// countLeader counts a leader's answer in a group, if that is one of its own. Another node that has stored the cells under its locks
+// has admitted them.
+func (c *commit) countLeader(g int, leader string, err error) {
+	group := &c.groups[g]
+	c.Mu.Lock()
+	isOwn := group.calls[0].node == leader
+	admits := isOwn && err == nil && c.hold.isUsed() && !group.isAdmitted
+	if group.isAdmitted = group.isAdmitted || admits; isOwn {
+		if group.tally.recordAnswer(0, err == nil); err != nil && !route.MayBeOverload(err) {
+			group.tally.expected &^= bit(0)
+		}
+		c.decideGroup(g)
+	}
+	c.Mu.Unlock()
+	if admits {
+		c.noteAdmission(group)
+	} else if isOwn && err != nil && c.hold.isUsed() {
+		c.Wake() // it may be hopeless now
 	}
 }
 

@@ -91,7 +91,8 @@ func (b *batch) needsVerification() bool {
 // verifyLeases follows the put of some updates. If their term cannot be verified, it hands back the slots in which nothing
 // was written. The others are uncertain, or fence judges them by their copies.
 func (b *batch) verifyLeases(ctx context.Context, needsLeader func(*Write) bool) {
-	if !b.needsVerification() || b.hasTimelyCopy() || b.verifyTerm(ctx) {
+	isAdmitted := b.ending == stored && len(b.deltas) > 0
+	if !b.needsVerification() || isAdmitted || b.hasTimelyCopy() || b.verifyTerm(ctx) {
 		return
 	}
 	var written rowkey.SlotSet

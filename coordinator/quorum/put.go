@@ -33,12 +33,14 @@ func (b *batch) put(ctx context.Context, read func()) {
 		b.lookUpOwners()        // take each key's preference list
 		b.refuse(b.slotRefusal) // drop the writes whose slot takes none now, which is rare
 		read()
+		b.chooseHold()
 	})
 	if len(b.live) == 0 {
 		return
 	}
 	b.writeLocally()                            // mint and store the new versions; sendToOwners sends them to the other owners
 	waited := b.awaitQuorums(ctx, b.replyEarly) // wait for W acknowledgements, and turn to fallbacks for silent owners
+	b.awaitEnd()                                // if the local replica holds them, wait until it has stored or dropped them
 	b.noteLeaderless()
 	b.endOtherLeases() // tell a node that reads without a quorum, which is rare
 	b.fillOutcomes(b.outcome)
@@ -82,7 +84,11 @@ func (b *batch) lookUpOwners() {
 // once the operations have run, and durable, which is this node's vote, once they are synced.
 func (b *batch) writeLocally() {
 	b.fillUpdates()
-	b.offerEarlyReply()
+	if b.hold.isUsed() {
+		b.updates.Hold = &b.held
+	} else {
+		b.offerEarlyReply()
+	}
 	b.began, b.open = time.Now(), len(b.groups)
 	b.Hold() // released by durable
 	b.q.replica.Update(&b.updates)
@@ -94,7 +100,12 @@ func (b *batch) sendToOwners() {
 	bytes := b.collectDeltas()
 	b.purpose = b.commonPurpose()
 	b.sendGroups(bytes)
-	b.shipToOtherSites()
+	if b.hold.isUsed() {
+		b.held.Records = b.hold.records
+		b.sealHold()
+	} else {
+		b.shipToOtherSites()
+	}
 	b.markApplied()
 }
 

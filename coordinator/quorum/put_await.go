@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/commitpoint"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -17,6 +18,13 @@ import (
 //
 // replyEarly is called at most once, if the origin counts its own vote.
 func (r *replication) awaitQuorums(ctx context.Context, replyEarly func()) time.Duration {
+	waited := r.awaitQuorumsOr(ctx, r.isGivenUp, replyEarly)
+	r.q.Counters.WriteWaits.Add(waited, 1)
+	return waited
+}
+
+// awaitQuorumsOr also ends once isOver, which is called with r.Mu held.
+func (r *replication) awaitQuorumsOr(ctx context.Context, isOver func() bool, replyEarly func()) time.Duration {
 	for paused := false; ; {
 		r.Mu.Lock()
 		now := time.Now()
@@ -28,7 +36,6 @@ func (r *replication) awaitQuorums(ctx context.Context, replyEarly func()) time.
 		stuck := !paused && !now.Before(r.Deadline) && r.isStuckHere(now)
 		next = r.limitExtraWait(now, next)
 		decided := r.stage != queued
-		done := decided && (r.open == 0 || late)
 		r.overdue = late && !decided
 		first := len(r.calls)
 		switch {
@@ -38,6 +45,7 @@ func (r *replication) awaitQuorums(ctx context.Context, replyEarly func()) time.
 		default:
 			next = route.Earlier(next, now.Add(r.firstHedge))
 		}
+		done := decided && (r.open == 0 || late || isOver()) // after the hedges, which may bring new hope
 		if !done && r.stage < durable && r.q.replica.OnlyCoordinatorSyncs() {
 			next = route.Earlier(next, r.hedgeSync(now))
 		}
@@ -51,7 +59,6 @@ func (r *replication) awaitQuorums(ctx context.Context, replyEarly func()) time.
 		}
 		switch {
 		case done:
-			r.q.Counters.WriteWaits.Add(now.Sub(r.began), 1)
 			return now.Sub(r.began)
 		case len(hedges) > 0: // go round again: the new calls have hedge times of their own
 		case late:
@@ -65,7 +72,12 @@ func (r *replication) awaitQuorums(ctx context.Context, replyEarly func()) time.
 // isStuckHere reports whether the write waits for the local replica, which is neither merely busy, nor holds writes
 // back for a slot lock. r.Mu is held.
 func (r *replication) isStuckHere(now time.Time) bool {
-	return r.stage < durable && r.open > 0 && now.Sub(r.began) >= route.FairWait && !r.q.router.Progressing("", now) && !r.q.opts.Locks.AnyLocked()
+	return r.stage < durable && r.open > 0 && !r.mayWaitForPeers() && now.Sub(r.began) >= route.FairWait && !r.q.router.Progressing("", now) && !r.q.opts.Locks.AnyLocked()
+}
+
+// mayWaitForPeers reports whether the local replica may be holding the write, or one that it follows. r.Mu is held.
+func (r *replication) mayWaitForPeers() bool {
+	return r.hold.isUsed() && r.hold.state != commitpoint.Admitted
 }
 
 // hedge makes the calls that replace late copies. It returns when to run it again, at the

@@ -37,6 +37,12 @@ type batch struct {
 	readAt       hlc.Timestamp // when it began to read from other nodes; 0: it has not
 	validAt      hlc.Timestamp // when its term was last valid: see leader_backdate.go
 	ranAt        time.Time     // when its first lane began; guarded by Mu
+
+	// Of a batch that is held: see hold_batch.go.
+	held          replica.Hold
+	outcomes      []byte // scratch for describeCopy
+	ending        ending // guarded by Mu, as is the next
+	isAwaitingEnd bool
 }
 
 // operation links one of the caller's writes to its key.
@@ -58,6 +64,7 @@ func (q *Quorums) makeBatch() any {
 	b := &batch{replication: replication{q: q}}
 	b.Init(b, &q.batches)
 	b.updates.Check, b.updates.Applied, b.updates.Durable = b.beginOnLane, b.sendToOwners, b.durable
+	b.held.Ended, b.hold.describe, b.hold.onDecided = b.ended, b.describeCopy, b.held.Decide
 	return b
 }
 
@@ -77,6 +84,7 @@ func (b *batch) Reset() {
 	b.reset()
 	b.lacksWitness, b.isVerified, b.ranAt, b.updates.AvoidsStalledLocks = false, false, time.Time{}, false
 	b.readAt, b.validAt = 0, 0
+	b.updates.Hold, b.held, b.ending, b.isAwaitingEnd = nil, replica.Hold{Ended: b.held.Ended}, stillHeld, false
 	clear(b.live)
 	clear(b.states)
 	clear(b.updates.Ops)

@@ -1,22 +1,37 @@
 package quorum
 
 import (
+	"slices"
+
+	"github.com/dynaring/dynaring/coordinator/commitpoint"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/storage/fulldisk"
 )
 
 // frame locates a request in its group's body. It is complete without the bases at its end, which are
-// only for owners that know them.
-type frame struct{ from, bases, to int }
+// only for owners that know them, and without the stamp at its beginning.
+type frame struct {
+	stamp, from, bases, to int
 
-// encode puts the group's cells into frames.
-func (g *writeGroup) encode(purpose fulldisk.Purpose) {
+	cells []wire.KeyedCell
+	seq   commitpoint.Seq // 0: it has no stamp
+}
+
+// encode puts a group's cells into frames.
+func (r *replication) encode(g *writeGroup) {
+	const limit = peer.MaxFrame - frameMargin
+	if r.hold.isUsed() && len(g.cells) > 1 && cellsInFrame(g.cells, limit) < len(g.cells) {
+		slices.SortStableFunc(g.cells, bySlot) // a receipt proves only the slots that are wholly in its copy
+	}
 	for cells := g.cells; len(cells) > 0; {
-		n := cellsInFrame(cells, peer.MaxFrame-frameMargin)
-		f := frame{from: len(g.body)}
-		g.body = wire.AppendApplyFor(g.body, cells[:n], purpose)
+		n := cellsInFrame(cells, limit)
+		f := frame{stamp: len(g.body), cells: cells[:n]}
+		if r.hold.isUsed() {
+			f.seq = r.appendStamp(g, f.cells)
+		}
+		f.from = len(g.body)
+		g.body = wire.AppendApplyFor(g.body, cells[:n], r.purpose)
 		if f.bases = len(g.body); f.bases-f.from <= 2*route.SoftFrameBytes { // else there may be no room for them
 			g.body = wire.AppendBases(g.body, cells[:n])
 		}
@@ -27,7 +42,7 @@ func (g *writeGroup) encode(purpose fulldisk.Purpose) {
 }
 
 const (
-	// frameMargin leaves room in a frame for the headers of the transport, of a hint and of a relay.
+	// frameMargin leaves room in a frame for the headers of the transport, of a stamp, of a hint and of a relay.
 	frameMargin = 1 << 20
 	// cellOverhead bounds the bytes that a cell takes in a frame besides its key and its own bytes.
 	cellOverhead = 16

@@ -28,14 +28,17 @@ type writeGroup struct {
 	frames     []frame
 	taggedBody []byte // the origin's: see leader_early.go
 
-	lostCopy bool // some node has not stored what it was sent; guarded by replication.Mu
+	// Guarded by replication.Mu.
+	lostCopy   bool // some node has not stored what it was sent
+	isAdmitted bool // some node has admitted all frames
 }
 
 // reset drops all references to the cells, and keeps the group's memory.
 func (g *writeGroup) reset() {
 	clear(g.calls)
 	clear(g.cells)
-	g.cells, g.body, g.frames, g.lostCopy = g.cells[:0], route.KeepSmall(g.body), g.frames[:0], false
+	clear(g.frames)
+	g.cells, g.body, g.frames, g.lostCopy, g.isAdmitted = g.cells[:0], route.KeepSmall(g.body), g.frames[:0], false, false
 	g.taggedBody = route.KeepSmall(g.taggedBody)
 	g.copies = copies{calls: g.calls[:0], hedgeDelays: g.hedgeDelays[:0]}
 }

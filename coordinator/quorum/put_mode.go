@@ -40,3 +40,6 @@ const (
 
 // NeedsLeader reports whether the write is a read-modify-write, which has to go through [Leader].
 func (w *Write) NeedsLeader() bool { return w.Read >= QuorumRead }
+
+// isLed reports whether the write needs its slot's leadership, once leaders hold their writes.
+func (w *Write) isLed() bool { return w.NeedsLeader() || w.Ordered }

@@ -86,7 +86,7 @@ func (b *batch) takeLease(u int, p *ring.Preference) bool {
 	if read.needsPeers || read.r != 2 || b.q.leases.mayBeCutOff(b.plannedAt) || !b.q.hasLease(b.view.Ring, b.keys.keys[u].key) {
 		return false
 	}
-	if read.isUpdate && b.validAt == 0 { // see leader_backdate.go
+	if read.isUpdate && b.validAt == 0 && !b.q.leadership.HoldsWritesIn(b.term) { // see leader_backdate.go
 		return false
 	}
 	b.isVerified = b.isVerified || b.q.isVerified(&b.req, p)
@@ -224,6 +224,9 @@ func (q *Quorums) appendHinted(cells []wire.KeyedCell, key wire.Key) []wire.Keye
 func (q *Quorums) catchUp(ctx context.Context, cells []wire.KeyedCell, read, deadline, last time.Time, visible bool) error {
 	if len(cells) == 0 {
 		return nil
+	}
+	for i := range cells { // they may be a part of the held writes, which have to become visible together
+		q.replica.AwaitHeld(cells[i].Key.Slot)
 	}
 	if time.Since(read) >= wire.OpLifetime {
 		return errNotCaughtUp // their tombstones may have been collected since (invariant: no resurrection)

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"math/bits"
+	"slices"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/leadership"
@@ -29,7 +30,8 @@ type replication struct {
 	firstHedge time.Duration // the shortest hedge delay of any call; 0: there are no fallbacks
 	began      time.Time     // when the writer was given the write
 	appliedAt  time.Time     // when it had made the cells
-	onProgress func()        // is called after each step and each answer, without Mu; may be nil
+	hold       hold
+	onProgress func() // is called after each step and each answer, without Mu; may be nil
 
 	// Guarded by Mu, as Limits are from began on.
 	calls     []*writeCall
@@ -61,6 +63,7 @@ func (r *replication) reset() {
 	clear(r.nodes)
 	r.groups, r.calls, r.claims = r.groups[:0], r.calls[:0], r.claims[:0]
 	r.early = earlyReply{}
+	r.hold.reset()
 	r.origin, r.term, r.purpose, r.firstHedge, r.onProgress = "", 0, fulldisk.Growth, 0, nil
 	r.stage, r.refusal, r.diskFull, r.shadowed, r.peerVoted, r.open, r.overdue = queued, nil, "", nil, false, 0, false
 }
@@ -73,19 +76,21 @@ func (r *replication) notify() {
 
 // writeCall is a group's cells on their way to one node.
 type writeCall struct {
-	copyCall // as it was when it was sent
-	r        *replication
-	group    int
-	pos      int
-	sent     time.Time
-	deadline time.Time
-	done     func(peer.Reply)
-	tagged   bool // see leader_early.go
+	copyCall  // as it was when it was sent
+	r         *replication
+	group     int
+	pos       int
+	sent      time.Time
+	deadline  time.Time
+	done      func(peer.Reply)
+	tagged    bool // see leader_early.go
+	isOffered bool // again: see offerLater
 
 	// Guarded by r.Mu.
 	unanswered int // frames without an answer
 	err        error
 	syncAsked  bool // by hedgeSync
+	mayLack    bool // the node may not have admitted some frame
 }
 
 func (c *writeCall) kind() uint8 {
@@ -106,7 +111,7 @@ func (r *replication) sendGroups(bytes int) {
 	r.Mu.Unlock()
 	for g := range r.groups {
 		group := &r.groups[g]
-		group.encode(r.purpose)
+		r.encode(group)
 		r.Mu.Lock()
 		first := len(r.calls)
 		if len(group.cells) > 0 {
@@ -164,11 +169,9 @@ func (r *replication) makeCalls(g int, now time.Time) {
 		}
 		pos := bits.TrailingZeros64(to)
 		group.calls[pos].open++
-		*c = writeCall{copyCall: group.calls[pos], r: r, group: g, pos: pos, sent: now, deadline: r.Deadline, done: c.done, unanswered: len(group.frames)}
+		*c = writeCall{copyCall: group.calls[pos], r: r, group: g, pos: pos, sent: now, deadline: r.Deadline, done: c.done}
+		c.unanswered = r.framesFor(c)
 		r.tagCall(c)
-		if c.node == r.q.router.Self() {
-			c.unanswered = 1 // the local replica takes no frames
-		}
 		if c.hint || c.retried || c.relayed { // a copy that is sent late gets a full timeout, until its cells expire
 			c.deadline = route.Earlier(group.expires, route.Later(c.deadline, now.Add(r.q.router.Timeout()+group.transferTime)))
 		}
@@ -178,37 +181,71 @@ func (r *replication) makeCalls(g int, now time.Time) {
 	}
 }
 
+// framesFor returns how many answers a call gets. The local replica takes no frames.
+func (r *replication) framesFor(c *writeCall) int {
+	if c.node == r.q.router.Self() {
+		return 1
+	}
+	return len(r.groups[c.group].frames)
+}
+
 // maxHintHeader is the most bytes that a hint has before its cells.
 const maxHintHeader = 272
 
 // sendCalls sends the cells of calls to their nodes.
 func (r *replication) sendCalls(calls []*writeCall) {
 	for _, c := range calls {
-		if c.node == r.q.router.Self() {
-			r.Hold()
-			go r.applyLocally([]*writeCall{c}) // the replica may block, and a connection's reader must not
-			continue
+		if c.node != r.q.router.Self() {
+			r.claims.forNode(c.node).addCall()
 		}
-		r.claims.forNode(c.node).addCall()
-		g := &r.groups[c.group]
-		for _, f := range g.frames {
-			body := g.body[f.from:f.bases]
-			if c.kind() == peer.KindHint {
-				body = wire.AppendHinted(make([]byte, 0, len(body)+maxHintHeader), c.owner, c.force, body)
-			} else if f.to > f.bases && !c.relayed {
-				body = g.body[f.from:f.to]
-			}
-			if c.tagged {
-				body = r.taggedBody(c, body)
-			}
-			r.Hold()
-			if c.relayed {
-				r.q.router.CallRelayed(g.origin, c.node, c.kind(), body, c.deadline, c.done)
-			} else {
-				r.q.peers.Call(c.node, peer.Foreground, c.kind(), body, c.deadline, c.done)
-			}
+		r.sendCall(c)
+	}
+}
+
+// sendCall sends cells with their stamp until they are admitted. This node stores none before.
+func (r *replication) sendCall(c *writeCall) {
+	needsStamp := r.needsStamp()
+	if c.node == r.q.router.Self() {
+		if r.Hold(); needsStamp {
+			c.answered(peer.Reply{Err: errOwnCopyWaits})
+		} else {
+			go r.applyLocally([]*writeCall{c}) // the replica may block, and a connection's reader must not
+		}
+		return
+	}
+	g := &r.groups[c.group]
+	for i := range g.frames {
+		body := r.bodyOf(c, &g.frames[i], needsStamp)
+		r.Hold()
+		if c.relayed {
+			r.q.router.CallRelayed(g.origin, c.node, c.kind(), body, c.deadline, c.done)
+		} else {
+			r.q.peers.Call(c.node, peer.Foreground, c.kind(), body, c.deadline, c.done)
 		}
 	}
+}
+
+// bodyOf returns the request that carries a frame to a call's node.
+func (r *replication) bodyOf(c *writeCall, f *frame, needsStamp bool) []byte {
+	all, to, isHint := r.groups[c.group].body, f.to, c.kind() == peer.KindHint
+	if isHint || c.relayed {
+		to = f.bases
+	}
+	var stamp []byte
+	switch {
+	case c.tagged:
+		return r.taggedBody(c, all[f.from:to])
+	case !isHint && !needsStamp:
+		return all[f.from:to]
+	case !isHint && !c.retried && !c.isOffered:
+		return all[f.stamp:to]
+	case needsStamp:
+		stamp = r.freshStamp(all[f.stamp:to])
+	}
+	if isHint {
+		return wire.AppendHinted(slices.Grow(stamp, to-f.from+maxHintHeader), c.owner, c.force, all[f.from:to])
+	}
+	return append(stamp, all[f.from:to]...)
 }
 
 // answered takes the answer to one frame, on a connection's reader. A node has answered once
@@ -216,7 +253,11 @@ func (r *replication) sendCalls(calls []*writeCall) {
 func (c *writeCall) answered(reply peer.Reply) {
 	r := c.r
 	revoked := r.q.takeRevoked(c.node, &reply)
+	if peer.CodeOf(reply.Err) == peer.CodeRevoked {
+		r.q.leadership.Hear(c.node, leadership.Stamp{Revoked: r.hold.request.Term})
+	}
 	r.Mu.Lock()
+	c.mayLack = c.mayLack || !hasAdmitted(reply.Err)
 	if g := &r.groups[c.group]; r.term != 0 && r.term <= revoked && g.tally.succeeded&bit(c.pos) == 0 {
 		g.revoked |= bit(c.pos)
 	} else if r.term > revoked && reply.Err == nil && c.node != r.q.router.Self() {
@@ -237,7 +278,14 @@ func (c *writeCall) answered(reply peer.Reply) {
 		return
 	}
 	now, err, late := time.Now(), c.err, r.Gone
+	if isNotAdmitted(err) && r.mayOfferAgain(c, now) {
+		r.Mu.Unlock()
+		r.offerLater(c)
+		return
+	}
 	group := &r.groups[c.group]
+	admits := r.hold.isUsed() && !c.mayLack && !group.isAdmitted
+	group.isAdmitted = group.isAdmitted || admits
 	first, watched := len(r.calls), len(group.hedgeDelays) > 0 && !c.relayed
 	group.calls[c.pos].open--
 	if err == nil && group.tally.outcome() == pending && c.node != r.q.router.Self() {
@@ -254,7 +302,9 @@ func (c *writeCall) answered(reply peer.Reply) {
 	next := r.calls[first:]
 	group.lostCopy = group.lostCopy || err != nil
 	r.Mu.Unlock()
-	r.notify()
+	if r.notify(); admits {
+		r.noteAdmission(group)
+	}
 	if err == nil {
 		r.q.router.WriteWindow(c.node).NoteProgress(now)
 		r.claims.forNode(c.node).noteProgress(now)
@@ -263,7 +313,7 @@ func (c *writeCall) answered(reply peer.Reply) {
 		r.q.leases.noteAcknowledgement()
 	}
 	r.claims.forNode(c.node).finishCall(now.Sub(c.sent) - wire.SyncTime(reply.Body))
-	if watched || err != nil && !c.relayed {
+	if (watched || err != nil && !c.relayed) && !isNotAdmitted(err) {
 		r.q.router.Observe(r.q.router.PeerName(c.node), c.kind(), c.sent, err)
 	}
 	if err == nil && late {

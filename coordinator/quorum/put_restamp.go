@@ -106,7 +106,7 @@ func (q *Quorums) restampWrites(ctx context.Context, req Request, writes []Write
 			op.time = times[u.Key.Slot]
 		}
 		// Only this node is sure to have the write, so it is the fallback coordinator if it has just handed the slot over.
-		again[i] = Write{Quorum: w.Quorum, Read: read, AsFallback: true, Bytes: w.Bytes, Update: replica.Update{
+		again[i] = Write{Quorum: w.Quorum, Read: read, Ordered: w.Ordered, AsFallback: true, Bytes: w.Bytes, Update: replica.Update{
 			Key: u.Key, Operation: op, Bytes: u.Bytes, Frees: true, Projection: version.Projection{Head: true}, By: u.By,
 		}}
 	}

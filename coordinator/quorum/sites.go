@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/fulldisk"
 )
 
 // This file is where writes leave for the other sites, and where theirs arrive.
@@ -124,31 +125,35 @@ func (d *readDriver) failIfLoading() {
 // It reports whether that has succeeded. accepted is when their message was found to be fresh: they are
 // sent on within [wire.OpLifetime] of it, unless [Quorums.TakesLong] says that the caller has to pin their keys
 // (invariant: no resurrection).
-//
-// For each slot, one owner takes the place of the leader that has made a transaction's cells.
 func (q *Quorums) Relay(ctx context.Context, cells []wire.KeyedCell, accepted time.Time) bool {
-	var all []Prepared
+	all := q.preparedAtOwners(cells, fulldisk.Growth, accepted)
+	return len(cells) == 0 || len(all) > 0 && q.replicate(ctx, route.Quorum{}, all, nil, accepted, false).OK
+}
+
+// preparedAtOwners has one owner of each slot take the place of the leader that has made some cells. It returns nothing if a slot
+// has no owner that stores.
+func (q *Quorums) preparedAtOwners(cells []wire.KeyedCell, purpose fulldisk.Purpose, accepted time.Time) (all []Prepared) {
 	r := q.router.Ring()
 	for _, kc := range cells {
 		owners, leader := r.Lookup(kc.Key.Slot).Owners, ""
 		if !slices.Contains(owners, q.router.Self()) || q.router.Status("").IsDegraded() {
 			at := slices.IndexFunc(owners, func(o string) bool { return q.router.Status(o).Health() > route.Degraded })
 			if at < 0 {
-				return false
+				return nil
 			}
 			leader = q.router.PeerName(owners[at])
 		}
 		at := slices.IndexFunc(all, func(p Prepared) bool { return p.Leader == leader })
 		if at < 0 {
-			at, all = len(all), append(all, Prepared{Leader: leader})
+			at, all = len(all), append(all, Prepared{Leader: leader, Purpose: purpose})
 		}
 		all[at].Cells = append(all[at].Cells, kc)
 	}
 	for i, p := range all {
 		all[i].optional = p.Leader != "" && !q.replica.AnyStaged(p.Cells) // staged cells need their pins until they are stored
-		all[i].Commit = func(done func(error)) { q.applyAt(p.Leader, p.Cells, accepted, done) }
+		all[i].Commit = func(done func(error)) { q.applyAt(p.Leader, p.Cells, purpose, accepted, done) }
 	}
-	return q.replicate(ctx, route.Quorum{}, all, nil, accepted, false).OK
+	return all
 }
 
 // TakesLong reports whether relaying cells of so many bytes may outlast [wire.OpLifetime].
@@ -157,11 +162,11 @@ func (q *Quorums) TakesLong(cells []wire.KeyedCell, bytes int) bool {
 }
 
 // applyAt has a node merge cells that were fresh at the time accepted; "" is this node.
-func (q *Quorums) applyAt(node string, cells []wire.KeyedCell, accepted time.Time, done func(error)) {
+func (q *Quorums) applyAt(node string, cells []wire.KeyedCell, purpose fulldisk.Purpose, accepted time.Time, done func(error)) {
 	until := accepted.Add(wire.MaxBusy + wire.StoreTime(cells))
 	if node == "" {
-		q.replica.Apply(&replica.ApplyBatch{Cells: cells, Read: until.Add(-wire.OpLifetime), Done: done})
+		q.replica.Apply(&replica.ApplyBatch{Cells: cells, Purpose: purpose, Read: until.Add(-wire.OpLifetime), Done: done})
 		return
 	}
-	q.peers.Call(node, peer.Foreground, peer.KindApply, wire.AppendApply(nil, cells), until, func(r peer.Reply) { done(r.Err) })
+	q.peers.Call(node, peer.Foreground, peer.KindApply, wire.AppendApplyFor(nil, cells, purpose), until, func(r peer.Reply) { done(r.Err) })
 }

@@ -10,8 +10,8 @@ import (
 
 // This file commits atomic batches: the calls of an MSET or DEL on one slot.
 //
-// A one-phase commit is uncertain if its leader dies, and cannot be sent again: the first attempt may
-// surface after a later write. So a batch whose leader is another node takes two-phase commit. This node
+// Without receipts, a one-phase commit is uncertain if its leader dies, and cannot be sent again: the first attempt may
+// surface after a later write. So a batch whose leader is another node then takes two-phase commit. This node
 // then has the writes before any disk does, and can store them at the other owners.
 
 // CommitBatches commits atomic batches that have nothing to do with each other, and fills in each Reply or Err.
@@ -43,8 +43,8 @@ func (t *Txn) commitBatches(calls []*command.Call) {
 	var onePhase []*command.Call
 	byLeader := map[string][][]*command.Call{}
 	for batch := range slotsOfCalls(calls) {
-		leader, err := t.cluster.Route(batch[0].Key.Slot, command.RMW)
-		if chooseProtocol(shape{oneSlot: true, hidesFailover: err == nil && leader != "" && !t.cluster.Ejection().Late}) == inOnePhase {
+		leader, _ := t.cluster.Route(batch[0].Key.Slot, command.RMW)
+		if chooseProtocol(shape{oneSlot: true, hidesFailover: t.mayHideFailover(batch[0].Key.Slot)}) == inOnePhase {
 			onePhase = append(onePhase, batch...)
 		} else {
 			byLeader[leader] = append(byLeader[leader], batch)

@@ -131,7 +131,11 @@ func (m *Manager) NewDelegated(slots []uint16, q route.Quorum) *Delegated {
 		return nil
 	}
 	id := receipt.ID{Origin: m.router.Self(), Time: uint64(m.replica.Timestamp()), Nonce: rand.Uint64()}
-	return &Delegated{Request: receipt.Request{ID: id, Delegate: leader, Holders: holders, R: r, W: w}, Slot: slot}
+	d := &Delegated{Request: receipt.Request{ID: id, Delegate: leader, Holders: holders, R: r, W: w}, Slot: slot}
+	if m.forwarder.GivesReceipts(q) {
+		d.Term = uint64(m.Leadership.Terms().Revoked(leader) + 1)
+	}
+	return d
 }
 
 // resolveQuorum applies this node's defaults.

@@ -29,6 +29,7 @@
 // One attempt at two-phase commit ([TwoPhase]):
 //
 //	commit.go       second phase: commit record, commit at the leaders, replication
+//	admission.go    the second phase without a record first
 //	fence.go        no commit on locks that are lost
 //	full_disk.go    which transactions a full disk admits
 //	twophase.go     first phase: the leaders prepare the commands

@@ -37,6 +37,9 @@ func (t *twoPhase) wasReplaced(l *leader) bool {
 	if l.node != "" || l.lacksWitness() {
 		return false
 	}
+	if t.m.Leadership.HoldsWrites() { // no rival is asked
+		return true
+	}
 	updated := t.m.Leadership.Confirm(leadership.Confirm{Slots: leadership.SlotsOf(l.slots), Term: t.term})
 	return len(updated) > 0
 }
@@ -85,7 +88,7 @@ func (t *twoPhase) hasCommittedAt(l *leader) bool {
 // term: no barrier waits for it any more. The leaders resolve the transaction when its leases expire, and this node at once.
 func (t *twoPhase) abandonIfUncertain(err error) error {
 	if err == ErrUncertain {
-		t.m.Leadership.Step(leadership.Abandon{Term: t.term})
+		t.m.quorums.Abandon(t.term)
 		t.lease.stop()
 		t.m.locks.expireLease(t.lease.id)
 	}

@@ -162,7 +162,7 @@ func (m *Message) queueLease() time.Duration {
 	return LockLease
 }
 
-// watchCoordinator ends an implicit transaction once a witness misses its coordinator too. That is safe at any time: see
+// watchCoordinator ends a transaction once a witness misses its coordinator too. That is safe at any time: see
 // rule 8 of package leadership.
 func (p *Participant) watchCoordinator(id wire.TxnID, l *lockHolder) {
 	if !p.router.Status(l.coordinator).IsSuspected() {

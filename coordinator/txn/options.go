@@ -41,6 +41,8 @@ type Cluster interface {
 	Route(slot uint16, class command.Class) (node string, err error)
 	// Forward has another node run commands, and fills in each Reply or Err.
 	Forward(ctx context.Context, node string, x *forward.Exec)
+	// GivesReceipts reports whether Forward knows the outcome of writes although their leader is lost.
+	GivesReceipts(route.Quorum) bool
 	// MayBeBulk reports whether a key may be a very large collection. It asks no other node.
 	MayBeBulk(key wire.Key) bool
 	// MayDropExpired reports whether the leader of a key may be able to drop much that has expired in it.

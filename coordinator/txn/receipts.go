@@ -8,6 +8,8 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
+	"github.com/dynaring/dynaring/coordinator/commitpoint"
+	"github.com/dynaring/dynaring/coordinator/leadership"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/receipt"
@@ -167,8 +169,43 @@ func (p *Participant) findReceipt(r *receipt.Request) receipt.Finding {
 	return found
 }
 
-// AskHolders returns what has become of a delegated request, as far as its holders can tell now.
-func (p *Participant) AskHolders(ctx context.Context, r *receipt.Request) (found receipt.Finding) {
+// AskHolders returns what has become of a delegated request, as far as its holders can tell now. Its receipt may be in a copy,
+// or in a record.
+func (p *Participant) AskHolders(ctx context.Context, r *receipt.Request) receipt.Finding {
+	inCopies := receipt.Finding{Verdict: receipt.Fenced}
+	if r.Term != 0 {
+		inCopies = p.settleCopies(r)
+	}
+	if inCopies.Verdict == receipt.Committed {
+		return inCopies
+	}
+	if inRecords := p.askForRecord(ctx, r); inRecords.Verdict != receipt.Fenced {
+		return inRecords
+	}
+	return inCopies
+}
+
+func requestIDOf(id receipt.ID) commitpoint.RequestID {
+	return commitpoint.RequestID{Origin: id.Origin, Time: hlc.Timestamp(id.Time), Nonce: id.Nonce}
+}
+
+// settleCopies is rule 11 of package commitpoint, for a request whose holders are its named processes.
+func (p *Participant) settleCopies(r *receipt.Request) receipt.Finding {
+	d := quorum.Doubt{Leader: r.Delegate, Request: commitpoint.Request{ID: requestIDOf(r.ID), Term: leadership.Term(r.Term)}}
+	for _, h := range r.Holders {
+		d.Nodes, d.Request.Processes = append(d.Nodes, h.Name), d.Request.Processes.With(commitpoint.ProcessOf(h.Name, h.Start))
+	}
+	switch found := p.quorums.Settle(d, time.Now().Add(wire.MaxBusy)); {
+	case len(found.Outcomes) > 0:
+		first := codec.Read(found.Outcomes)
+		return receipt.Finding{Verdict: receipt.Committed, Outcome: first.Bytes()}
+	case found.IsComplete:
+		return receipt.Finding{Verdict: receipt.Fenced}
+	}
+	return receipt.Finding{Verdict: receipt.Unknown}
+}
+
+func (p *Participant) askForRecord(ctx context.Context, r *receipt.Request) (found receipt.Finding) {
 	nodes, fenced := make([]string, len(r.Holders)), 0
 	for i, h := range r.Holders {
 		nodes[i] = p.router.PeerName(h.Name)

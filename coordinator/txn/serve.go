@@ -231,13 +231,14 @@ func (p *Participant) expireLeases() {
 			t.jobs.Go(func() { p.resolveInDoubt(id, l) })
 		}
 	}
+	holds := p.Leadership.HoldsWrites() // then no command goes around a lock, and so each ends with its coordinator
 	for id, l := range t.holders {
 		contact := p.router.Status(l.coordinator).Contact
-		if stalled := contact == route.Paused; stalled != l.stalled {
+		if stalled := contact == route.Paused && !holds; stalled != l.stalled {
 			l.stalled = stalled
 			t.jobs.Go(func() { l.MarkStalled(stalled) })
 		}
-		if l.implicit && l.isIdle() && contact != route.Local {
+		if (l.implicit || holds) && l.isIdle() && contact != route.Local {
 			t.jobs.Go(func() { p.watchCoordinator(id, l) })
 		}
 		if contact == route.Gone && l.isIdle() {

@@ -14,6 +14,9 @@ func KeysOf(kind uint8, body []byte) iter.Seq[Key] {
 }
 
 func yieldKeys(kind uint8, body []byte, yield func(Key) bool) {
+	if kind == peer.KindApply || kind == peer.KindHint {
+		_, body = CutStamp(body)
+	}
 	r := reader{Reader: codec.Read(body)}
 	switch kind {
 	case peer.KindApply, peer.KindShip:

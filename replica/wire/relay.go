@@ -65,7 +65,7 @@ func mayRelay(kind uint8) bool {
 	case peer.KindRead, peer.KindScan, peer.KindRows, peer.KindCount, peer.KindApply, peer.KindHint, peer.KindProbe,
 		peer.KindExec, peer.KindChunk, peer.KindDelegate, peer.KindWait, peer.KindWake, peer.KindSnapshot,
 		peer.KindTxn, peer.KindCommitRecord, peer.KindRecordInTerm, peer.KindLeadership, peer.KindReceipt,
-		peer.KindVerify, peer.KindLeaves, peer.KindOrdered, peer.KindDatabaseLock:
+		peer.KindVerify, peer.KindLeaves, peer.KindOrdered, peer.KindDatabaseLock, peer.KindSettle, peer.KindProgress:
 		return true
 	}
 	return false

@@ -18,4 +18,5 @@ const (
 	VersionMTUProbe        Version = 10 // flagProbe in a hello
 	VersionOrdered         Version = 10 // KindOrdered, also through a relay
 	VersionCauses          Version = 10 // the cause before the text of an error (coordinator/command/cause.go)
+	VersionCommitPoint     Version = 10 // stamped copies, the requests in forwarded frames, KindSettle and KindProgress
 )

@@ -68,6 +68,15 @@ func (g *Gate) Require(version peer.Version) {
 	}
 }
 
+// Use is Upgraded for a version that this node cannot do without once it has used it. It then requires that version.
+func (g *Gate) Use(version peer.Version) bool {
+	if !g.Upgraded(version) {
+		return false
+	}
+	g.Require(version)
+	return true
+}
+
 // Raised returns a channel that receives a value when RequiredVersion has risen.
 func (g *Gate) Raised() <-chan struct{} { return g.raised }
 

@@ -69,7 +69,7 @@ func (n *Node) EnterOrder(slots []uint16, bypass bool) (Tenure, error) {
 	}
 	goAhead := func() bool { return bypass || n.hasFailure(slots...) }
 	for began := time.Now(); !goAhead(); {
-		if time.Since(began) >= Patience {
+		if time.Since(began) >= Patience || n.router.Status("").IsEjected() {
 			return Tenure{}, route.ErrBusy
 		}
 		select {
@@ -133,6 +133,13 @@ func (n *Node) FinishTakeover() {
 	n.runTakeover(func() bool { return time.Since(began) >= Patience })
 }
 
+// Depose reports whether a peer is absent, and all other members have revoked its terms. It tries until some time.
+func (n *Node) Depose(node string, until time.Time) bool {
+	id := n.newID()
+	isLate := func() bool { return !time.Now().Before(until) }
+	return n.IsAbsent(node) && n.await(id, leadership.Depose{ID: id, Node: node}, nil, isLate).Result == leadership.OK
+}
+
 func (n *Node) runTakeover(giveUp func() bool) leadership.Result {
 	n.refresh()
 	id := n.newID()
@@ -165,6 +172,7 @@ func (n *Node) acquire(slots []uint16, patience time.Duration, giveUp func() boo
 	if t, ok := n.enter(slots); ok {
 		return t, leadership.OK
 	}
+	n.CheckUpgrade()
 	began := time.Now()
 	claim := leadership.Acquire{Slots: leadership.SlotsOf(slots), Since: began.UnixMilli()}
 	mustStop := func() bool { return giveUp() || n.router.Status("").IsEjected() || time.Since(began) >= wire.MaxBusy }
@@ -187,6 +195,9 @@ func (n *Node) acquire(slots []uint16, patience time.Duration, giveUp func() boo
 
 // hasFailure reports whether a failing node may hold up the leadership of slots: an owner, or the coordinator of a transaction.
 func (n *Node) hasFailure(slots ...uint16) bool {
+	if n.HoldsWrites() { // then they wait for a takeover, as updates do
+		return false
+	}
 	r := n.router.Ring()
 	hasFailingOwner := func(slot uint16) bool { return n.router.AnyStatus(r.Lookup(slot).Owners, route.Status.IsFailing) }
 	return slices.ContainsFunc(slots, hasFailingOwner) || n.router.Status("").IsEjected() || n.router.AnyMayBePaused()

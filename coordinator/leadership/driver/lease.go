@@ -134,7 +134,8 @@ func (n *Node) tryRelease(holder string, r *release) bool {
 		return true
 	}
 	id = n.newID()
-	return r.isAwaited.Load() && succeeds(id, leadership.RevokeHolder{ID: id, Holder: holder}, Patience)
+	mayRevoke := func() bool { return !n.HoldsWrites() || n.IsAbsent(holder) } // rule 9 of package commitpoint
+	return r.isAwaited.Load() && mayRevoke() && succeeds(id, leadership.RevokeHolder{ID: id, Holder: holder}, Patience)
 }
 
 // releaseStalePromises spares later writes the wait for a holder, while that can be reached. It keeps only the promises

@@ -67,6 +67,7 @@ func (n *Node) refresh() {
 	if n.seen.ring.Load() == n.router.Ring() && n.seen.contact.Load() == direct.ContactEpoch() && !slices.ContainsFunc(n.Terms().Absent, n.isBack) {
 		return
 	}
+	n.CheckUpgrade()
 	var events []leadership.Event
 	n.mu.Lock()
 	r, contact := n.router.Ring(), direct.ContactEpoch()
@@ -178,6 +179,7 @@ func (n *Node) Run(ctx context.Context) {
 	for {
 		select {
 		case <-watch.C:
+			n.CheckUpgrade()
 			n.watchPeers(outages)
 			n.releaseStalePromises()
 			slow = n.followSlowNodes(slow)

@@ -58,6 +58,8 @@ type Request struct {
 	Delegate string
 	Holders  []Holder
 	R, W     uint8 // as the origin resolves them: another node may have other defaults
+	// Term is that of package commitpoint, whose copies may carry the receipt instead of a record; 0: they may not. Append leaves it out.
+	Term uint64
 }
 
 // Append appends the encoding of r.
@@ -76,19 +78,30 @@ func ReadRequest(d *codec.Reader) Request {
 type Bundle struct {
 	holders  []Holder // that all of the requests name
 	receipts []byte
+	term     uint64 // the earliest; it is not encoded
 }
 
 // Add adds a request's receipt.
 func (b *Bundle) Add(r *Request, outcome []byte) {
 	if b.IsEmpty() {
-		b.holders = slices.Clone(r.Holders)
+		b.holders, b.term = slices.Clone(r.Holders), r.Term
 	}
+	b.term = min(b.term, r.Term)
 	b.holders = slices.DeleteFunc(b.holders, func(h Holder) bool { return !slices.Contains(r.Holders, h) })
 	b.receipts = codec.AppendBytes(r.ID.append(b.receipts), outcome)
 }
 
 // IsEmpty reports whether the record needs no receipt.
 func (b *Bundle) IsEmpty() bool { return len(b.receipts) == 0 }
+
+// Size returns the bytes of the receipts.
+func (b *Bundle) Size() int { return len(b.receipts) }
+
+// Holders returns those that all of the requests name.
+func (b *Bundle) Holders() []Holder { return b.holders }
+
+// Term returns the earliest of the requests.
+func (b *Bundle) Term() uint64 { return b.term }
 
 // Permits reports whether the record may be sent to another node.
 func (b *Bundle) Permits(node string) bool {
@@ -113,8 +126,8 @@ func decodeBundle(encoded []byte) (b Bundle, ok bool) {
 	return b, !d.Bad
 }
 
-// all yields each request and its outcome.
-func (b *Bundle) all() iter.Seq2[ID, []byte] {
+// All yields each request and its outcome.
+func (b *Bundle) All() iter.Seq2[ID, []byte] {
 	return func(yield func(ID, []byte) bool) {
 		for d := codec.Read(b.receipts); len(d.Rest) > 0; {
 			if !yield(readID(&d), d.Bytes()) {

@@ -64,7 +64,7 @@ func (t *Table) Keep(delegate string, txn wire.TxnID, encoded []byte, uptime tim
 		return nil
 	}
 	e := &Entry{txn: txn, delegate: delegate, bundle: bundle, arrived: uptime}
-	for id := range bundle.all() {
+	for id := range bundle.All() {
 		if id.Time <= t.fenced[path{id.Origin, delegate}] {
 			return nil
 		}
@@ -142,7 +142,7 @@ func (e *Entry) find(r *Request) (outcome []byte, has bool) {
 	if e.latest < r.Time || e.delegate != r.Delegate {
 		return nil, false
 	}
-	for id, outcome := range e.bundle.all() {
+	for id, outcome := range e.bundle.All() {
 		if id == r.ID {
 			return outcome, true
 		}

@@ -1,0 +1,96 @@
+package quorum
+
+import (
+	"encoding/binary"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/commitpoint"
+	"github.com/dynaring/dynaring/coordinator/leadership"
+	"github.com/dynaring/dynaring/coordinator/route"
+)
+
+// This file decides all held writes of this node, as admissions and revocations arrive.
+
+// pendingWrites guards this node's [commitpoint.Leader].
+type pendingWrites struct {
+	sync.Mutex
+	leader *commitpoint.Leader
+
+	abandoning chan struct{} // a mutex, which Abandon holds while it waits
+}
+
+func appendSeq(dst []byte, seq commitpoint.Seq) []byte { return binary.AppendUvarint(dst, uint64(seq)) }
+
+// An admission is the early reply of a copy's reporter: the Seq in admissionBytes.
+const admissionBytes = 8
+
+// TakeAdmission takes an early reply, and reports whether it is an admission.
+func (q *Quorums) TakeAdmission(body []byte) bool {
+	if len(body) == admissionBytes {
+		q.noteAdmission(commitpoint.Seq(binary.LittleEndian.Uint64(body)))
+	}
+	return len(body) == admissionBytes
+}
+
+func (q *Quorums) noteAdmission(seq commitpoint.Seq) {
+	q.pending.Lock()
+	w := q.pending.leader.Admit(seq)
+	q.pending.Unlock()
+	if w != nil {
+		w.Caller.(*replication).decided(commitpoint.Admitted)
+	}
+}
+
+// DoomPending has the held writes dropped that are not admitted, and whose terms are revoked. It never blocks.
+func (q *Quorums) DoomPending(revoked leadership.Term) {
+	q.pending.Lock()
+	doomed := q.pending.leader.Revoke(revoked)
+	q.pending.Unlock()
+	for _, w := range doomed {
+		w.Caller.(*replication).decided(commitpoint.Doomed)
+	}
+}
+
+// maxDrain bounds the wait of Abandon, and drainPause is how often it looks.
+const maxDrain, drainPause = 200 * time.Millisecond, time.Millisecond
+
+// Abandon revokes this node's terms, unless a given one is revoked already. It first lets its pending copies be admitted (rule 9).
+// A healthy follower would otherwise refuse a copy that a paused one admits when it wakes.
+func (q *Quorums) Abandon(term leadership.Term) {
+	if !q.leadership.HoldsWrites() {
+		q.leadership.Step(leadership.Abandon{Term: term})
+		return
+	}
+	p := &q.pending
+	p.abandoning <- struct{}{}
+	defer func() { <-p.abandoning }()
+	if q.leadership.Terms().IsRevoked(q.router.Self(), term) {
+		return
+	}
+	term = max(term, q.leadership.Term())
+	q.leadership.Step(leadership.EndTerm{})
+	isDrained := func() bool {
+		p.Lock()
+		defer p.Unlock()
+		return p.leader.Close(term)
+	}
+	for waited := time.Duration(0); !isDrained() && waited < maxDrain; waited += drainPause {
+		time.Sleep(drainPause)
+	}
+	q.leadership.Step(leadership.Abandon{Term: term})
+}
+
+// awaitAbandon waits for an Abandon that is under way. A request that it has refused can be sent again only afterwards.
+func (q *Quorums) awaitAbandon() {
+	q.pending.abandoning <- struct{}{}
+	<-q.pending.abandoning
+}
+
+// ServeProgress answers a peer.KindProgress request, which is empty, with a [commitpoint.Progress]. It never blocks.
+func (q *Quorums) ServeProgress(to route.Answerer) {
+	q.pending.Lock()
+	progress := q.pending.leader.Progress()
+	q.pending.Unlock()
+	to.Reply(progress.Append(nil))
+}
