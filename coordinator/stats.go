@@ -29,6 +29,10 @@ type Stats struct {
 	RevokedTerms uint64 // how often it has had the members revoke another node's term
 	Unordered    uint64 // keys that were read or written without the leadership that they ask for
 
+	Dropped uint64 // batches and commits that this node has dropped as their leader
+	Settled uint64 // requests whose outcome it has had to ask the members for
+	Spread  uint64 // copies that it has stored at their owners in place of their leader
+
 	Stragglers     uint64 // acknowledgements of writes that came after the reply
 	Missed         uint64 // copies that neither their owner nor a fallback is known to have stored
 	HintsSent      uint64 // batches of cells sent to fallbacks
@@ -70,6 +74,9 @@ func (c *Coordinator) Stats() Stats {
 		Takeovers:       c.Leadership.Counters.Takeovers.Load(),
 		RevokedTerms:    c.Leadership.Counters.RevokedTerms.Load(),
 		Unordered:       q.Unordered.Load(),
+		Dropped:         q.Dropped.Load(),
+		Settled:         q.Settled.Load(),
+		Spread:          q.Spread.Load(),
 		Degraded:        c.DegradedPeers(),
 		TimesDegraded:   r.TimesDegraded.Load(),
 		Stragglers:      q.Stragglers.Load(),
