@@ -56,9 +56,9 @@ func (c *commit) beginAdmission(a *Admission) bool {
 // commitOnAdmission sends the first calls, and has this node store its copies once they are admitted. It reports whether they are.
 func (c *commit) commitOnAdmission(ctx context.Context, prepared []Prepared, calls []*writeCall) bool {
 	isHere := func(p Prepared) bool { return p.Leader == "" }
-	isOwn := func(call *writeCall) bool { return call.node == c.q.router.Self() }
+	own, others := c.splitOwn(calls)
 	c.commitAtLeaders(slices.DeleteFunc(slices.Clone(prepared), isHere))
-	c.sendCalls(slices.DeleteFunc(slices.Clone(calls), isOwn))
+	c.sendCalls(others)
 	c.sealHold()
 	here := slices.IndexFunc(prepared, isHere)
 	if here < 0 { // else the next transaction could only wait for the locks
@@ -76,8 +76,25 @@ func (c *commit) commitOnAdmission(ctx context.Context, prepared []Prepared, cal
 		c.commitAtLeaders(prepared[here : here+1])
 		prepared[0].reportSent()
 	}
-	c.sendCoalesced(slices.DeleteFunc(calls, func(call *writeCall) bool { return !isOwn(call) }))
+	c.sendCoalesced(own)
 	return true
+}
+
+// splitOwn returns the calls to this node, and the others. The former begin late, and so are awaited as an origin's copy is: the
+// client's next script reads this node's replica.
+func (c *commit) splitOwn(calls []*writeCall) (own, others []*writeCall) {
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	for _, call := range calls {
+		if call.node != c.q.router.Self() {
+			others = append(others, call)
+			continue
+		}
+		if own = append(own, call); !call.hint && !c.q.router.Status("").IsDegraded() {
+			c.groups[call.group].awaited |= bit(call.pos)
+		}
+	}
+	return own, others
 }
 
 // dropCommit follows a commitOnAdmission that has failed.
