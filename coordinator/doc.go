@@ -18,17 +18,18 @@
 //
 // [Coordinator] only wires these. Each may import those below it, and none above.
 //
-//	plan        which commands of a pipeline run together
-//	txn         slot locks, two-phase commit, recovery
-//	keyspace    scanning, counting and sweeping all keys; expiry notifications, with activeexpiry
-//	dblock      the locks that keep clients out of a database while it is flushed
-//	blocking    the wait queues of blocking commands, whose logic is in waitq
-//	coalesce    merging the batches of concurrent clients, with batcher
-//	forward     running a command on another node
-//	quorum      reads at R and writes at W: sloppy quorum, hints, read repair
-//	leadership  who leads a slot: witnesses, terms and takeovers; its driver runs it in a node
-//	route       choosing nodes; their health and latency; relays; admission control; errors
-//	command     how a command is described and run; the commands themselves are in resp/commands
+//	plan         which commands of a pipeline run together
+//	txn          slot locks, two-phase commit, recovery
+//	keyspace     scanning, counting and sweeping all keys; expiry notifications, with activeexpiry
+//	dblock       the locks that keep clients out of a database while it is flushed
+//	blocking     the wait queues of blocking commands, whose logic is in waitq
+//	coalesce     merging the batches of concurrent clients, with batcher
+//	forward      running a command on another node
+//	quorum       reads at R and writes at W: sloppy quorum, hints, read repair
+//	commitpoint  when a leader's write has committed, and what has become of a request without an answer
+//	leadership   who leads a slot: witnesses, terms and takeovers; its driver runs it in a node
+//	route        choosing nodes; their health and latency; relays; admission control; errors
+//	command      how a command is described and run; the commands themselves are in resp/commands
 //
 // Two features that work across nodes have their folders here: snapshot, from which resp/backup writes
 // its files, and eviction.
@@ -45,7 +46,7 @@
 //	second_site.go           pops and scripts that wait for a second site
 //	deferral.go              bounding the memory of a batch, also for external.go
 //	steps.go                 removing a long range in several writes, and finishing what another node has begun
-//	execute.go               running the commands that other nodes forward
+//	execute.go               running the commands that other nodes forward; receipts.go gives their replies to the copies
 //	ask.go                   running commands for other commands
 //	transact.go              the way into package txn
 //	flush*.go                FLUSHDB and FLUSHALL; share.go has other commands wait for them
@@ -58,5 +59,6 @@
 // The tests here run whole clusters of coordinators in virtual time (rig_test.go).
 //
 // The coordinator never mints a dot, changes a cell or decides who owns a slot: the replica and the
-// ring do. It never runs an operation again that may have started on some node, except a SET under a fence.
+// ring do. It runs an operation again only once its first run can never take effect (invariant: exactly once). Beside nodes
+// of release 0.14 it also repeats a SET, under a fence.
 package coordinator

@@ -13,6 +13,10 @@
 //	                                      │ cache, Applied
 //	                                      └▶ syncer ─ fsync ─▶ Durable
 //
+// A leader's batch with a [Hold] runs in a group of its own, which stays in memory while its copies travel. The lane stores
+// that group once the caller says that it is admitted, and otherwise drops it (package commitpoint). Further updates of its
+// rows, and transactions on its slots, wait in order. All other work goes on.
+//
 // Only bulk ingestion and the drop of whole slots bypass the lanes, and pause them meanwhile. A cluster-wide
 // snapshot pauses them too ([Replica.PauseLanes]).
 //
@@ -33,7 +37,7 @@
 //	group*.go             the write set of one storage batch: its rows, operations, merges and commit
 //	highwater.go          keeps dots unique across deletes and restarts
 //	leaf_*.go             confirm a peer's read, and apply its write, by a Merkle leaf instead of the store
-//	lane*.go              the single writers, each with a queue of work, a loop and a syncer
+//	lane*.go              the single writers, each with a queue of work, a loop and a syncer; lane_hold.go has their held groups
 //	full_disk.go          measures writes for package fulldisk, and enforces its verdicts
 //	hooks.go              tells blocked clients and the change feed of stored writes
 //	submit.go             turns batches into work; staging.go writes huge collections off the lane
@@ -55,7 +59,7 @@
 //	merkle                     the Merkle tree for anti-entropy, and the key counts
 //	cache                      the cell cache
 //	hint, recent, changefeed   accounts of hints, the log of recent deltas, the change feed
-//	unconfirmed                the one-phase commits that no second node holds yet
+//	unconfirmed                the one-phase commits that no second node holds yet, beside nodes of release 0.14
 //	pin                        the keys whose tombstones must stay, as an old copy may exist
 //	escape                     the keys of which other nodes than their owners may have copies
 //	damage, disktime, panics   corrupt rows, disk latency, containment of panics
@@ -92,7 +96,8 @@
 // # What must never happen
 //
 // The replica must never mint a dot twice (invariant: unique dots), or apply an operation twice. It
-// must never acknowledge a write that the store has refused or, where the durability mode requires a
-// sync, that is not synced yet (invariant: no lost writes). It must never treat a damaged row as an
-// absent one while another owner holds its cell, or let an older cell replace a newer one in the cache.
+// must never store or show a held write before it is admitted. It must never acknowledge a write
+// that the store has refused or, where the durability mode requires a sync, that is not synced yet
+// (invariant: no lost writes). It must never treat a damaged row as an absent one while another owner
+// holds its cell, or let an older cell replace a newer one in the cache.
 package replica

@@ -15,11 +15,24 @@
 //
 // The other ways to write are made of the same steps:
 //
-//	leader.go           [Leader.Update]: a read-modify-write is a put at its slot's leader, after a quorum read or under a lease;
-//	                    [Leader.Overwrite]: so is a SET, without that read
-//	leader_onephase.go  [Leader.Commit]: a transaction of one slot; leader_confirm.go keeps it whole until a second node has it
+//	leader.go           [Leader.Update]: a Redis write is a put at its slot's leader; a read-modify-write first reads a quorum,
+//	                    unless it has a lease
+//	leader_onephase.go  [Leader.Commit]: a transaction of one slot
 //	leader_prepare.go   [Leader.Prepare]: the first phase of two-phase commit, which replicates nothing
 //	leader_twophase.go  [Quorums.Replicate]: its second phase, which is steps 3 and 4; leader_announce.go gives messages a place in it
+//
+// # The commit point
+//
+// A leader's write at W ≥ 2 differs in step 2: the replica holds it in memory, and stores it only once another member has
+// admitted its copy. Package commitpoint has the rules, and these files drive it:
+//
+//	hold.go          stamps the copies; hold_pending.go decides the writes as admissions and revocations arrive
+//	hold_batch.go    a batch that is held, and its outcomes if it is dropped; hold_commit.go is the same for a two-phase commit
+//	admit.go         admits the copies of other leaders; admit_tail.go forgets them, or spreads those of a lost leader
+//	settle.go        what has become of a request; settle_names.go names the processes that may admit its copies
+//
+// Until all members are upgraded, leaders store first, as in release 0.14. [Leader.Overwrite], leader_early.go, leader_confirm.go
+// and leader_backdate.go serve only that protocol.
 //
 // # The get
 //
@@ -47,12 +60,12 @@
 //	put_read_first.go        the quorum read before a write
 //	put_batch.go             the writes of one call; put_deltas.go merges their results, and put_frame.go encodes them
 //	put_copies.go            which nodes store a write, with put_group.go; put_replicate.go sends it, and put_await.go waits for W
-//	put_origin.go            the wait for the copy of a write's origin; leader_early.go lets the origin count it
+//	put_origin.go            the wait for the copy of a write's origin
 //	put_restamp.go           last-writer-wins despite clock skew
 //	put_resend.go            values for the replicas that a renewal has reached first
 //
 //	leader_lease.go          the lease that mostly saves the read before a write; leader_verify.go makes that safe without a clock
-//	leader_fence.go          which updates are uncertain, because the slot's next leader may have missed them
+//	leader_fence.go          which quorums the slot's next leader is sure to meet
 //	leader_read.go           [Leader.Read]: a read whose quorum includes the slot's leader
 //	leader_renewal_order.go  has it wait for a write that may renew an expired key
 //	leader_snapshot.go       the single-slot snapshot: reading several keys of a slot at one moment
@@ -69,7 +82,7 @@
 // those of all remaining owners: a busy owner is never given up. A pending owner is sent the
 // cells too, but has no vote. After W is reached, fallbacks still get hints in the background for
 // owners that fail. For a forwarded command, an owner is first tried through the command's origin. For a
-// read-modify-write, a fallback counts only in place of an owner that is absent, or that refuses (leader_fence.go).
+// leader's write, a fallback counts only in place of an owner that is absent, or that refuses (leader_fence.go).
 //
 // A read likewise asks fallbacks only if fewer than R owners are left. A hint is as good as an
 // owner's copy, but only an owner can say that there is no cell.
@@ -89,7 +102,8 @@
 //
 // # Rules
 //
-// The package never mints a dot or changes a cell: the replica does. An operation is given to the
+// The package never stores a held write, or ships it to another site, before it is admitted.
+// It never mints a dot or changes a cell: the replica does. An operation is given to the
 // local replica once, and other replicas are sent its result, never the operation, however many
 // attempts that takes (invariant: single minting). No cell is sent once wire.OpLifetime has passed
 // since it was written or read here (invariant: no resurrection), except for a commit's first

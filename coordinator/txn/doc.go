@@ -4,13 +4,16 @@
 // docs/design/transactions.md describes the protocols, and each failure; docs/design/leadership.md says who
 // leads a slot. The files in coordinator/testdata/traces show the messages, one by one.
 //
+// A transaction commits when W nodes have its commit record or, if it needs no record first, when another member has admitted
+// its copies (package commitpoint).
+//
 // Begin with attempt, in engine.go: it locks, runs, prepares and commits. Each file below calls only into later ones,
 // except where the engine enters itself: a merged commit is a [Run], a leader runs shipped scripts within a prepare, and a node
 // serves its own messages.
 //
 // A transaction ([Txn]) runs at the coordinator, which is the node that the client is connected to:
 //
-//	atomic_batch.go  MSET and DEL of one slot, which survive the death of their leader
+//	atomic_batch.go  MSET and DEL of one slot
 //	locked_read.go   the locks that a node's readers of several slots share
 //	engine.go        Run: attempts and retries
 //	implicit.go      transactions that no client has asked for
@@ -29,7 +32,7 @@
 // One attempt at two-phase commit ([TwoPhase]):
 //
 //	commit.go       second phase: commit record, commit at the leaders, replication
-//	admission.go    the second phase without a record first
+//	admission.go    the second phase without a record first, whose commit point is that of package commitpoint
 //	fence.go        no commit on locks that are lost
 //	full_disk.go    which transactions a full disk admits
 //	twophase.go     first phase: the leaders prepare the commands
@@ -43,7 +46,7 @@
 //	prepared_reads.go has reads wait for the commits of their keys
 //	leadership.go     its part in package leadership: barriers (pending.go), and the terms of locks and records
 //	bypass.go         whether a rival has led the slots of an update at W = 1
-//	receipts.go       says what has become of a delegated request (package receipt)
+//	receipts.go       says what has become of a delegated request (packages commitpoint and receipt)
 //	recover.go        recovers in-doubt transactions
 //	commit_record.go  stores commit records at W nodes
 //	prepare.go        prepares, commits and aborts; replies.go bounds the replies

@@ -1,7 +1,8 @@
-// Package receipt makes a delegated request run exactly once, even if its delegate fails.
+// Package receipt makes a delegated request run exactly once, even if its delegate fails. It is for the commits that
+// have a commit record. Those that fit into one copy carry their receipts in that, and package commitpoint settles them.
 //
 // The origin of a request names its holders, which are a few members other than the delegate. If the request writes, the
-// delegate commits it with a commit record, and attaches a receipt: the request's ID and its outcome. The delegate sends that
+// delegate attaches a receipt to the commit record: the request's ID and its outcome. The delegate sends that
 // record only to the holders, and stores a copy itself only after one of them has.
 //
 // An origin that gets no answer asks all holders:
