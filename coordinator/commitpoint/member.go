@@ -151,7 +151,7 @@ func (m *Member) Spread(c Copy, hasQuorum bool) {
 	}
 	encoded, _ := wire.CutStamp(c.Request)
 	s, _ := DecodeStamp(encoded) // as on its arrival
-	m.tails[c.Leader].forgetReceipts(s.Receipts)
+	m.tails[c.Leader].doubtReceipts(s.Receipts)
 }
 
 // TakeObsolete returns the commit records that the caller has to delete.

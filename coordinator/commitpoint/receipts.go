@@ -27,6 +27,9 @@ type receipt struct {
 	encoded []byte
 }
 
+// isOf leaves out the origin, which all receipts of a log share.
+func (r receipt) isOf(id RequestID) bool { return r.time == id.Time && r.nonce == id.Nonce }
+
 func readReceipt(d *codec.Reader) receipt {
 	from := d.Rest
 	r := receipt{origin: d.Bytes(), time: hlc.Timestamp(d.Uint64()), nonce: d.Uint64(), outcome: d.Bytes()}
@@ -66,6 +69,7 @@ type receiptLog struct {
 
 type generation struct {
 	receipts    Receipts
+	unproven    Receipts // of copies that W disks may lack
 	first, last hlc.Timestamp
 }
 
@@ -98,10 +102,10 @@ func (t *tail) keepReceipts(all Receipts) {
 	}
 }
 
-func (t *tail) forgetReceipts(all Receipts) {
+func (t *tail) doubtReceipts(all Receipts) {
 	for r := range all.all() {
 		l := t.logOf(r.origin)
-		l.forgotten = max(l.forgotten, r.time)
+		l.newer.unproven, l.newer.last = append(l.newer.unproven, r.encoded...), max(l.newer.last, r.time)
 	}
 }
 
@@ -130,8 +134,13 @@ func (m *Member) Find(leader string, request *Request) (f Finding) {
 		return f
 	}
 	for _, g := range [...]*generation{&l.older, &l.newer} {
+		for r := range g.unproven.all() {
+			if r.isOf(id) {
+				return Finding{}
+			}
+		}
 		for r := range g.receipts.all() {
-			if r.time == id.Time && r.nonce == id.Nonce {
+			if r.isOf(id) {
 				f.Outcomes = append(f.Outcomes, r.outcome...)
 			}
 		}

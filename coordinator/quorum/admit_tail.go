@@ -52,9 +52,17 @@ func (t *tails) watch() {
 
 // spread is some copies on their way to a quorum of their owners.
 type spread struct {
+	spreadNeed
 	copies []commitpoint.Copy
+	cells  [][]wire.KeyedCell // of each
 	slots  leadership.Slots
 	done   chan struct{}
+}
+
+// spreadNeed is what the copies of a spread have in common, so that none fails for another's sake.
+type spreadNeed struct {
+	w       int
+	purpose fulldisk.Purpose
 }
 
 func (q *Quorums) retireRecord(id wire.TxnID) {
@@ -181,16 +189,25 @@ func (q *Quorums) startSpread() []*spread {
 	t.Lock()
 	defer t.Unlock()
 	t.member.Revoke(q.leadership.Terms().Revoked)
-	if copies := t.member.TakeToSpread(); len(copies) > 0 {
-		s := &spread{copies: copies, done: make(chan struct{})}
-		var slots []uint16
-		for _, c := range copies {
-			for key := range wire.KeysOf(c.Kind, c.Request) {
-				slots = append(slots, key.Slot)
-			}
+	first := len(t.spreads)
+	for _, c := range t.member.TakeToSpread() {
+		encoded, _ := wire.CutStamp(c.Request)
+		stamp, _ := commitpoint.DecodeStamp(encoded) // as on its arrival
+		cells, purpose := cellsOf(c)
+		need := spreadNeed{int(stamp.W), purpose}
+		at := slices.IndexFunc(t.spreads[first:], func(s *spread) bool { return s.spreadNeed == need })
+		if at < 0 {
+			at, t.spreads = len(t.spreads)-first, append(t.spreads, &spread{spreadNeed: need, done: make(chan struct{})})
 		}
-		s.slots, t.spreads = leadership.SlotsOf(slots), append(t.spreads, s)
-		q.Counters.Spread.Add(uint64(len(copies)))
+		s := t.spreads[first+at]
+		s.copies, s.cells = append(s.copies, c), append(s.cells, cells)
+		for i := range cells {
+			s.slots = append(s.slots, cells[i].Key.Slot)
+		}
+	}
+	for _, s := range t.spreads[first:] {
+		s.slots = leadership.SlotsOf(s.slots)
+		q.Counters.Spread.Add(uint64(len(s.copies)))
 		go q.runSpread(s)
 	}
 	return slices.Clone(t.spreads)
@@ -198,17 +215,14 @@ func (q *Quorums) startSpread() []*spread {
 
 func (q *Quorums) runSpread(s *spread) {
 	var cells []wire.KeyedCell
-	isFresh, w, purpose := make([]bool, len(s.copies)), 0, fulldisk.Committed
+	isFresh := make([]bool, len(s.copies))
 	for i, c := range s.copies {
-		some, p := cellsOf(c)
-		defer q.replica.PinKeys(pin.KeysOf(some))() // before the check of their age (invariant: no resurrection)
+		defer q.replica.PinKeys(pin.KeysOf(s.cells[i]))() // before the check of their age (invariant: no resurrection)
 		if isFresh[i] = !q.replica.IsStale(c.Sent); isFresh[i] {
-			encoded, _ := wire.CutStamp(c.Request)
-			stamp, _ := commitpoint.DecodeStamp(encoded) // as on its arrival
-			cells, w, purpose = append(cells, some...), max(w, int(stamp.W)), min(purpose, p)
+			cells = append(cells, s.cells[i]...)
 		}
 	}
-	hasQuorum := len(cells) == 0 || q.spreadCells(cells, w, purpose)
+	hasQuorum := len(cells) == 0 || q.spreadCells(cells, s.w, s.purpose)
 	t := &q.tails
 	t.Lock()
 	defer t.Unlock()
@@ -221,7 +235,7 @@ func (q *Quorums) runSpread(s *spread) {
 }
 
 // spreadCells stores committed cells at w nodes, and ships them. It soon gives up beside full disks, which may need deletes in
-// these very slots (invariant: no dead end).
+// these very slots (invariant: no dead end), and if the lost leader was needed for the quorum.
 func (q *Quorums) spreadCells(cells []wire.KeyedCell, w int, purpose fulldisk.Purpose) bool {
 	for i := range cells {
 		cells[i].Base = nil // the leader's replica had it
@@ -240,7 +254,9 @@ func (q *Quorums) spreadCells(cells []wire.KeyedCell, w int, purpose fulldisk.Pu
 				return !q.replica.OnlyCoordinatorSyncs() || q.replica.Sync() == nil
 			}
 		}
-		if time.Since(began) >= maxSpread || q.router.AnyStatus(q.router.Ring().Names(), cannotStore) {
+		names := q.router.Ring().Names()
+		isInVain := q.router.AnyStatus(names, cannotStore) || w > 2 && q.router.CountReachable(w, names) < w
+		if time.Since(began) >= maxSpread || isInVain {
 			q.log.Info("cannot store the last writes of a lost leader at a quorum: repair will spread them", "keys", len(cells))
 			return false
 		}

@@ -65,13 +65,21 @@ func (r *replication) holdForSelf(term leadership.Term, within commitpoint.Proce
 	r.holdFor(commitpoint.Request{ID: r.q.NewRequestID(), Term: term, Processes: h.processes})
 }
 
-// mayBeAdmitted reports whether each group has a node that the request has named, and that is likely to get a copy.
+// mayBeAdmitted reports whether a request has named enough of the nodes that get each group's copies: two, so that one may fail, or
+// all that there are. A failing origin may have named none but itself.
 func (r *replication) mayBeAdmitted(request *commitpoint.Request) bool {
 	isNamed := func(node string) bool { return request.Processes.Has(r.q.processOf(node)) }
 	for i := range r.groups {
-		g := &r.groups[i]
-		hasOwner := slices.ContainsFunc(g.calls[1:], func(c copyCall) bool { return isNamed(c.node) })
-		if !hasOwner && (g.allOwnersUp || !slices.ContainsFunc(g.fallbacks, isNamed)) {
+		g, reached, named := &r.groups[i], 0, 0
+		for _, c := range g.calls[1:] {
+			if c.node != "" {
+				reached++
+			}
+			if c.node != "" && isNamed(c.node) {
+				named++
+			}
+		}
+		if named < min(reached, 2) || reached == 0 && !slices.ContainsFunc(g.fallbacks, isNamed) {
 			return false
 		}
 	}

@@ -86,7 +86,7 @@ func (b *batch) takeLease(u int, p *ring.Preference) bool {
 	if read.needsPeers || read.r != 2 || b.q.leases.mayBeCutOff(b.plannedAt) || !b.q.hasLease(b.view.Ring, b.keys.keys[u].key) {
 		return false
 	}
-	if read.isUpdate && b.validAt == 0 && !b.q.leadership.HoldsWritesIn(b.term) { // see leader_backdate.go
+	if read.isUpdate && b.validAt == 0 { // see leader_backdate.go; also, a pause of the other owners then comes before a TTL begins
 		return false
 	}
 	b.isVerified = b.isVerified || b.q.isVerified(&b.req, p)
