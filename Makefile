@@ -162,7 +162,7 @@ replay: ## Run one seed of the simulation as the same execution every time (SEED
 mutants: ## Break the code in known ways, one after the other, and see that a test fails each time (MUTANTS: a part of their names, quick, or guarantees)
 	$(ROOMY) go test -vet=off -count=1 -timeout 2h -v -run '^TestMutants$$' ./cmd/internal/test/sim -sim.mutants $(or $(MUTANTS),all)
 
-PURE ?= coordinator/leadership coordinator/plan storage/fulldisk $(addprefix storage/version,/sorted /vclock /zset) storage/version
+PURE ?= coordinator/commitpoint coordinator/leadership coordinator/plan storage/fulldisk $(addprefix storage/version,/sorted /vclock /zset) storage/version
 guards gremlins: export DYNARING_TEST_LEVEL ?= short
 guards: ## Drop each guard of the PURE packages in turn, and list those that no test needs (ONLY some files or functions, against some TESTS)
 	go run ./cmd/internal/tools/guards -only '$(ONLY)' -tests '$(TESTS)' $(PURE)

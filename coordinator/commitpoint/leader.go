@@ -74,7 +74,7 @@ func (l *Leader) Begin(w *Write) bool {
 func (l *Leader) AddCopy(w *Write, slots []uint16, s *Stamp) {
 	s.Seq, s.Term, s.After = l.progress.Done+Seq(len(l.copies))+1, w.Term, s.After[:0]
 	for _, slot := range slots {
-		if earlier := l.last[slot]; earlier != s.Seq && !slices.Contains(s.After, earlier) && l.isPending(earlier) {
+		if earlier := l.last[slot]; !slices.Contains(s.After, earlier) && l.isPending(earlier) { // this copy is not pending yet
 			s.After = append(s.After, earlier)
 		}
 		l.last[slot] = s.Seq
@@ -84,9 +84,13 @@ func (l *Leader) AddCopy(w *Write, slots []uint16, s *Stamp) {
 	w.pending, w.copies = w.pending+1, append(w.copies, s.Seq)
 }
 
-// Refresh brings the stamp of a copy up to date that is sent again. It no longer follows those that are admitted by now.
+// Refresh brings the stamp of a copy up to date that is sent again. It no longer follows those that are admitted by now, or were
+// dropped before its write ran. The copy of a doomed write keeps them all: they may have been dropped with it.
 func (l *Leader) Refresh(s *Stamp) {
-	s.Progress, s.After = l.progress, slices.DeleteFunc(s.After, func(earlier Seq) bool { return !l.isPending(earlier) })
+	s.Progress = l.progress
+	if c := l.find(s.Seq); c != nil && c.write.state != Doomed {
+		s.After = slices.DeleteFunc(s.After, func(earlier Seq) bool { return !l.isPending(earlier) })
+	}
 }
 
 // find returns nil if a copy's write has ended, or there is no such copy.

@@ -39,7 +39,7 @@ func readReceipt(d *codec.Reader) receipt {
 
 func (r Receipts) areWellFormed() bool {
 	d := codec.Read(r)
-	for len(d.Rest) > 0 && !d.Bad {
+	for len(d.Rest) > 0 { // a reader that is Bad has no Rest
 		readReceipt(&d)
 	}
 	return !d.Bad
