@@ -87,3 +87,38 @@ func TestRevocationIsReportedOnce(t *testing.T) {
 	s.Step(Connected{})
 	s.require("the second", actionsOf[Revoking](s.converse(claimOfSlot0, agree)), []Revoking(nil))
 }
+
+// A member may have admitted the dropped write, and stores that at a quorum before it passes the barrier.
+func TestDropRevokesAllTermsAndRequiresTakeover(t *testing.T) {
+	t.Parallel()
+	s := newSolo(t, threeNodes[0])
+	s.Step(EndTerm{})
+	theAction[CloseAll](s, s.Step(Drop{Term: 1}))
+	s.require("revoked, and own term", []Term{s.Terms().Revoked("A"), s.Terms().Own}, []Term{2, 3})
+	s.require("another write of those terms", s.Step(Drop{Term: 2}), []Action(nil))
+	s.requireRecovery()
+}
+
+// A revocation by others does not stand for the Drop: a write of the next term may follow the dropped one.
+func TestDropOfRevokedTermEndsTheNextOne(t *testing.T) {
+	t.Parallel()
+	s := newSolo(t, threeNodes[0])
+	s.Step(Heard{From: "B", Stamp: Stamp{Revoked: 1}})
+	s.converse(claimOfSlot0, agree)
+	s.Step(Drop{Term: 1})
+	s.require("revoked", s.Terms().Revoked("A"), Term(2))
+	s.requireRecovery()
+}
+
+func TestDeposeSucceedsOnlyAfterTheBarrier(t *testing.T) {
+	t.Parallel()
+	s, depose := newSolo(t, threeNodes[0]), Depose{ID: 1, Node: "B"}
+	s.require("while it is not absent", s.Step(depose), []Action{Finish{ID: 1, Result: Retry}})
+	s.Step(PeerResigned{"B"})
+	s.require("beside a busy member", theAction[Finish](s, s.converse(depose, except(KindBarrier, Answer{}))).Result, Retry)
+
+	actions := s.converse(depose, agree)
+	s.require("asked to pass the barrier", receiversOf(actions, KindBarrier), []string{"B", "A", "C"})
+	s.require("result", theAction[Open](s, actions), Open{ID: 1})
+	s.require("the second time", s.Step(depose), []Action{Open{ID: 1}})
+}

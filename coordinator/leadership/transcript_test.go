@@ -26,6 +26,9 @@ import (
 //	heal [lose]                                   ends the fault, and may lose the messages that it has held up
 //	restart node=A                                replaces a node's process
 //	end-term node=A                               has a node end its term
+//	drop node=A term=1                            has a node drop a write of some term
+//	revoke node=B peer=A term=1                   has a node revoke a peer's term, as when it settles a request
+//	depose node=B peer=A                          has a node revoke the terms of a peer at all members
 //	suspect node=A peer=B                         has a node ask its witnesses
 //	connect node=A peer=B                         gives a node a new connection
 //	ring members=ABC owners=ABC nodes=AB          has some nodes learn a ring
@@ -122,6 +125,13 @@ func (s *transcript) dispatch(args arguments) {
 		s.play(move{do: (*world).restart, node: args.node("node")})
 	case "end-term":
 		s.play(move{do: (*world).endTerm, node: args.node("node")})
+	case "drop":
+		s.step(args.node("node"), Drop{Term(args.number("term"))})
+	case "revoke":
+		s.step(args.node("node"), Revoke{NodeTerm{args.text("peer"), Term(args.number("term"))}})
+	case "depose":
+		s.step(args.node("node"), Depose{ID: leaseID, Node: args.text("peer")})
+		s.runLocalWork()
 	case "suspect":
 		s.play(move{do: (*world).suspect, node: args.node("node"), peer: args.node("peer")})
 	case "connect":
