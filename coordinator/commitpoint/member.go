@@ -51,6 +51,9 @@ type tail struct {
 	receipts map[string]*receiptLog // by origin; they outlast the leader's process
 }
 
+// maxTail is the number of copies at which a tail is spread. One write that hangs in its leader's store keeps all later ones in it.
+const maxTail = 1 << 14
+
 // NewMember returns the Member of a process that has just started.
 func NewMember(self Process) *Member { return &Member{self: self, tails: map[string]*tail{}} }
 
@@ -67,6 +70,9 @@ func (m *Member) Receive(c Copy, s *Stamp, revoked leadership.Term) Verdict {
 	t := m.tails[c.Leader]
 	if slices.ContainsFunc(s.After, t.lacks) {
 		return OutOfOrder
+	}
+	if len(t.copies) >= maxTail {
+		m.Lose(c.Leader)
 	}
 	c.Seq, c.Term = s.Seq, s.Term
 	t.copies = append(t.copies, c)

@@ -28,7 +28,9 @@ type hold struct {
 	// onDecided is called once, and must not block.
 	onDecided func(isAdmitted bool)
 
-	state commitpoint.State // guarded by Mu
+	// Guarded by Mu.
+	state     commitpoint.State
+	isDropped bool // perhaps although it is admitted
 
 	// Scratch.
 	stamp     commitpoint.Stamp
@@ -40,6 +42,7 @@ func (h *hold) isUsed() bool { return !h.request.IsZero() }
 
 func (h *hold) reset() {
 	h.write.Reset()
+	h.isDropped = false
 	h.request, h.named, h.records, h.state = commitpoint.Request{}, h.named[:0], nil, commitpoint.Pending
 }
 
@@ -79,7 +82,7 @@ func (r *replication) mayBeAdmitted(request *commitpoint.Request) bool {
 				named++
 			}
 		}
-		if named < min(reached, 2) || reached == 0 && !slices.ContainsFunc(g.fallbacks, isNamed) {
+		if g.isAlone() || named < min(reached, 2) || reached == 0 && !slices.ContainsFunc(g.fallbacks, isNamed) {
 			return false
 		}
 	}
@@ -237,7 +240,9 @@ func (r *replication) isHopeless() bool {
 }
 
 // isGivenUp reports whether the quorums of a held write are no longer worth waiting for. r.Mu is held.
-func (r *replication) isGivenUp() bool { return r.hold.state == commitpoint.Doomed || r.isHopeless() }
+func (r *replication) isGivenUp() bool {
+	return r.hold.state == commitpoint.Doomed || r.hold.isDropped || r.isHopeless()
+}
 
 // awaitHold waits until isOver, which is called with r.Mu held. It gives the write up if no admission can come (rule 4). Every call
 // has a deadline, so this needs none. A client that leaves must not end its leader's term.

@@ -136,7 +136,7 @@ func (b *batch) ended(isStored bool) {
 	}
 	b.Mu.Lock()
 	defer b.Mu.Unlock()
-	if b.ending = how; b.open == 0 || b.isAwaitingEnd || how == dropped {
+	if b.ending, b.hold.isDropped = how, !isStored; b.open == 0 || b.isAwaitingEnd || how == dropped {
 		b.Wake()
 	}
 }

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"context"
 	"encoding/binary"
 	"sync"
 	"time"
@@ -57,7 +58,10 @@ const maxDrain, drainPause = 200 * time.Millisecond, time.Millisecond
 
 // Abandon revokes this node's terms, unless a given one is revoked already. It first lets its pending copies be admitted (rule 9).
 // A healthy follower would otherwise refuse a copy that a paused one admits when it wakes.
-func (q *Quorums) Abandon(term leadership.Term) {
+func (q *Quorums) Abandon(term leadership.Term) { q.abandon(term, false) }
+
+// abandon is Abandon. withCommits also lets the commit records be stored that are on their way, and is not for a caller in a commit.
+func (q *Quorums) abandon(term leadership.Term, withCommits bool) {
 	if !q.leadership.HoldsWrites() {
 		q.leadership.Step(leadership.Abandon{Term: term})
 		return
@@ -75,8 +79,13 @@ func (q *Quorums) Abandon(term leadership.Term) {
 		defer p.Unlock()
 		return p.leader.Close(term)
 	}
-	for waited := time.Duration(0); !isDrained() && waited < maxDrain; waited += drainPause {
+	ctx, cancel := context.WithTimeout(context.Background(), maxDrain)
+	defer cancel()
+	for !isDrained() && ctx.Err() == nil {
 		time.Sleep(drainPause)
+	}
+	if withCommits {
+		_ = q.participant.DrainCommits(ctx) // one that is left is refused, or uncertain
 	}
 	q.leadership.Step(leadership.Abandon{Term: term})
 }

@@ -24,10 +24,11 @@ func (r *replication) encode(g *writeGroup) {
 	if r.hold.isUsed() && len(g.cells) > 1 && cellsInFrame(g.cells, limit) < len(g.cells) {
 		slices.SortStableFunc(g.cells, bySlot) // a receipt proves only the slots that are wholly in its copy
 	}
+	g.isAdmitted = g.isAlone()
 	for cells := g.cells; len(cells) > 0; {
 		n := cellsInFrame(cells, limit)
 		f := frame{stamp: len(g.body), cells: cells[:n]}
-		if r.hold.isUsed() {
+		if r.hold.isUsed() && !g.isAdmitted {
 			f.seq = r.appendStamp(g, f.cells)
 		}
 		f.from = len(g.body)

@@ -43,6 +43,9 @@ func (g *writeGroup) reset() {
 	g.copies = copies{calls: g.calls[:0], hedgeDelays: g.hedgeDelays[:0]}
 }
 
+// isAlone reports whether the writer's copy is the only one that the cells are meant to have.
+func (g *writeGroup) isAlone() bool { return g.list.Width == 1 && len(g.calls) == 1 }
+
 // groupFor returns the index of the group for cells of p's slots at W = need. writer is the node that
 // has made the cells: this node, except in a commit. owner says whether the writer is a current owner.
 func (r *replication) groupFor(v *route.View, p *ring.Preference, need int, writer string, owner bool) int {

@@ -116,6 +116,10 @@ func (q *Quorums) restampWrites(ctx context.Context, req Request, writes []Write
 	req.Shared = false // the writes are stored, so their clients cannot repeat them
 	req.isRestamp = true
 	how.write(ctx, req, again)
+	isHandedBack := func(w Write) bool { return w.Err == route.ErrBusy }
+	if q.leadership.HoldsWrites() && slices.ContainsFunc(again, isHandedBack) { // the term has ended meanwhile
+		how.write(ctx, req, again)
+	}
 	q.noteRewrites(writes, indexes, again)
 }
 

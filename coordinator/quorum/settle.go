@@ -57,7 +57,7 @@ func (q *Quorums) isLeftAlone(node string) bool {
 // askToAbandon has the leader revoke the request's term, and reports whether it has. An origin may be the failing node, and so
 // must not revoke the term of a leader that is well (rule 9).
 func (q *Quorums) askToAbandon(ctx context.Context, d *Doubt) (ok bool) {
-	if !q.peers.Up(d.Leader) {
+	if !q.peers.Up(d.Leader) || q.leadership.Terms().IsAbsent(d.Leader) && q.router.Status(d.Leader).IsEjected() {
 		return false
 	}
 	until := time.Now().Add(2 * maxDrain)
@@ -119,7 +119,7 @@ func (q *Quorums) ServeSettle(ctx context.Context, body []byte) []byte {
 		return nil
 	}
 	if leader == q.router.Self() {
-		q.Abandon(request.Term)
+		q.abandon(request.Term, true)
 		return binary.AppendUvarint(nil, uint64(q.leadership.Terms().Revoked(leader)))
 	}
 	q.leadership.Step(leadership.Revoke{NodeTerm: leadership.NodeTerm{Node: leader, Term: request.Term}})
