@@ -83,6 +83,20 @@ func (g *group) admitBatch(w *work) error {
 	return nil
 }
 
+// admitHeld refuses held writes that the store would find too large for the free space. By then their copies would have left.
+func (g *group) admitHeld(w *work) error {
+	size := 0
+	for n := 0; n < w.ops && w.isHeld(); n++ {
+		if u := &w.update.Ops[w.at(n)]; !u.Frees {
+			size += len(u.Delta.Bytes())
+		}
+	}
+	if size == 0 {
+		return nil
+	}
+	return g.r.store.AdmitLarge(size, fulldisk.BatchCopies)
+}
+
 // isGrowingTxn reports whether w is a one-phase commit that may add data.
 func (w work) isGrowingTxn() bool {
 	return w.update != nil && w.update.Txn == nil && w.ops > 0 && w.update.Ops[0].InTxn && !w.update.Ops[0].Frees

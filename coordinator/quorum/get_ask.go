@@ -212,10 +212,18 @@ func (d *readDriver) parseAnswer(ctx context.Context, g *readGroup, c *readCall)
 		default:
 			c.got[at], c.same = a, false
 			if it.local.IsExcerpt() { // an excerpt can neither be merged nor repair other replicas
-				it.local, it.err = d.q.replica.Get(it.key)
+				d.loadWhole(it)
 			}
 		}
 	}
 	c.asked = later
 	return nil
+}
+
+// loadWhole replaces an item's excerpt. A later state than the one that the leader has been asked about may have a write that it holds.
+func (d *readDriver) loadWhole(it *readItem) {
+	asked := it.local.Digest()
+	if it.local, it.err = d.q.replica.Get(it.key); it.err == nil && it.leader != "" && it.local.Digest() != asked {
+		it.err = d.redirectTo(it.leader)
+	}
 }
