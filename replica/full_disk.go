@@ -83,16 +83,19 @@ func (g *group) admitBatch(w *work) error {
 	return nil
 }
 
-// admitHeld refuses held writes that the store would find too large for the free space. By then their copies would have left.
+// admitHeld refuses held writes for which the store would find no room. By then their copies would have left.
 func (g *group) admitHeld(w *work) error {
+	if !w.isHeld() || g.dirty == 0 {
+		return nil
+	}
+	if g.diskFull != nil {
+		return g.r.store.AdmitBatch(fulldisk.Delete)
+	}
 	size := 0
-	for n := 0; n < w.ops && w.isHeld(); n++ {
+	for n := range w.ops {
 		if u := &w.update.Ops[w.at(n)]; !u.Frees {
 			size += len(u.Delta.Bytes())
 		}
-	}
-	if size == 0 {
-		return nil
 	}
 	return g.r.store.AdmitLarge(size, fulldisk.BatchCopies)
 }

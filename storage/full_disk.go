@@ -10,6 +10,9 @@ func (s *Store) IsFull() bool { return s.space.full.Load() != nil }
 // Admit returns the [DiskFullError] that refuses n bytes for a purpose now, or nil.
 func (s *Store) Admit(p fulldisk.Purpose, n int) error { return s.space.err(p, n) }
 
+// AdmitBatch is the check of [Store.Apply] for a batch of some purpose. It may wait for compactions to free space.
+func (s *Store) AdmitBatch(p fulldisk.Purpose) error { return s.space.admit(p) }
+
 // FirstAdmitted returns [fulldisk.Disk.FirstWithRoom], and the error that refuses the earlier purposes.
 func (s *Store) FirstAdmitted() (_ fulldisk.Purpose, refusal error) {
 	refusal = s.space.err(fulldisk.Growth, 0)

@@ -129,7 +129,7 @@ func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []
 		c.endHold(ok)
 	}
 	if !ok { // a lost leader decides that at once, but the other owners have yet to report their shadowed keys
-		c.awaitCalls(ctx, calls, route.Status.IsReachable)
+		c.awaitCalls(ctx, calls, func(s route.Status) bool { return s.IsReachable() && !s.IsDegraded() })
 	}
 	revoked := false
 	for g := 0; ok && g < len(c.groups) && first.NeedsOwners; g++ {
