@@ -88,5 +88,10 @@ func (t *twoPhase) storeOnAdmission(ctx context.Context, cells []wire.KeyedCell,
 	if !replicated.OK && t.m.storeCommitted(ctx, cells, t.opts.W) != nil { // a leader is lost: any owner will do
 		return nil, t.abandonIfUncertain(ErrUncertain)
 	}
+	// Another leader admits the writes without a tail. If this node was skipped, no takeover has waited for their quorum.
+	wasSkipped := replicated.Revoked || t.m.Leadership.Terms().IsRevoked(t.m.router.Self(), t.term)
+	if wasSkipped && slices.ContainsFunc(t.leaders, func(l *leader) bool { return l.node != "" && t.mayBeMissed(l) }) {
+		return nil, ErrUncertain
+	}
 	return &replicated, nil
 }
