@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 )
 
-// Reads share the round trip of their slot's updates. They still succeed if only the updates lack their quorum.
+// Reads share the round trips of their slot's updates. They still succeed if only the updates lack their quorum.
 func TestReadsAmongWrites(t *testing.T) {
 	t.Parallel()
 	withTerms(t, 3, func(r *termRig) {
@@ -29,7 +29,7 @@ func TestReadsAmongWrites(t *testing.T) {
 		}
 		began := time.Now()
 		r.want("the pipeline", strings.Join(run(r.second, 2), ", "), "$1 1, :2, $1 2")
-		if took := time.Since(began); took != roundTrip {
+		if took := time.Since(began); took != 2*roundTrip { // to the leader, and from there to a follower
 			t.Errorf("the pipeline takes %v", took)
 		}
 		r.crash(r.third)

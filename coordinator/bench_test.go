@@ -52,6 +52,9 @@ func benchNode(b *testing.B, members ...string) *Coordinator {
 	same := wire.AppendAnswers(nil, make([]wire.Answer, benchBatch))
 	n := &node{view: route.View{Ring: settledRing(b, 3, members...)}}
 	n.Coordinator = New(Options{Self: "n1"}, rep, agreeable{same}, n)
+	for _, name := range members {
+		n.SetProcess(name, 1)
+	}
 	ctx, stop := context.WithCancel(context.Background())
 	var done sync.WaitGroup
 	done.Go(func() { _ = rep.Run(ctx) })

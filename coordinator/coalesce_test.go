@@ -96,11 +96,14 @@ func TestLoneRequestDoesNotWait(t *testing.T) {
 	t.Parallel()
 	bubble(t, 3, Options{}, func(rig *rig) {
 		r, n := rig.reader(), rig.nodes[rig.list("k").Owners[0]]
-		r.send(context.Background(), n, proto.RESP2, "SET k v") // acquires the leadership
-		for _, line := range []string{"SET k v", "GET k"} {
+		setOther := "SET " + r.keyLedBy(n) + " v" // a write would wait for a held one in its own slot
+		for _, line := range []string{"SET k v", setOther} {
+			r.send(context.Background(), n, proto.RESP2, line) // acquires the leadership
+		}
+		for line, slow := range map[string]string{"SET k v": setOther, "GET k": "GET k"} {
 			var hanging sync.WaitGroup
 			r.setFate(func(string, string, uint8) fate { return fate{delay: 100 * time.Millisecond} })
-			hanging.Go(func() { r.send(context.Background(), n, proto.RESP2, line) })
+			hanging.Go(func() { r.send(context.Background(), n, proto.RESP2, slow) })
 			time.Sleep(time.Microsecond)
 			r.setFate(nil)
 			began := time.Now()

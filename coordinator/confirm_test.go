@@ -41,7 +41,7 @@ func TestNobodyGetsHalfATransaction(t *testing.T) {
 		"a cross-slot transaction": func(r *rig, _, other *node) { r.transactions()(other, "INCR {t}a", "INCR elsewhere") },
 		"nothing":                  func(*rig, *node, *node) {},
 	} {
-		bubble(t, 3, Options{}, func(r *rig) {
+		bubble(t, 3, storeFirst, func(r *rig) {
 			owners := r.list("{t}").Owners
 			lead, other := r.nodes[owners[0]], r.nodes[owners[1]]
 			run := r.transactions()
@@ -77,33 +77,35 @@ func TestNobodyGetsHalfATransaction(t *testing.T) {
 
 // While a transaction is on its way, a read that finds it at the leader repairs nobody with a part of it.
 func TestRepairWaitsForTheTransaction(t *testing.T) {
-	bubble(t, 3, Options{}, func(r *rig) {
-		owners := r.list("{t}").Owners
-		lead, run := r.nodes[owners[0]], r.transactions()
-		r.realReads = true
-		run(lead, "INCR {t}x", "INCR {t}y") // it leads the slot from now on
-		r.setFate(func(_, _ string, kind uint8) fate {
-			if kind == peer.KindApply {
-				return fate{delay: 80 * time.Millisecond}
+	inBothProtocols(t, func(t *testing.T, opts Options) {
+		bubble(t, 3, opts, func(r *rig) {
+			owners := r.list("{t}").Owners
+			lead, run := r.nodes[owners[0]], r.transactions()
+			r.realReads = true
+			run(lead, "INCR {t}x", "INCR {t}y") // it leads the slot from now on
+			r.setFate(func(_, _ string, kind uint8) fate {
+				if kind == peer.KindApply {
+					return fate{delay: 80 * time.Millisecond}
+				}
+				return fate{}
+			})
+			go run(lead, threeWrites...)
+			time.Sleep(10 * time.Millisecond)
+			r.setFate(nil)
+			for _, name := range owners {
+				go func() { _, _ = r.nodes[name].read("{t}a", 3) }()
 			}
-			return fate{}
+			for range 300 {
+				time.Sleep(time.Millisecond)
+				r.wantWholeOrAbsent("during the reads")
+			}
 		})
-		go run(lead, threeWrites...)
-		time.Sleep(10 * time.Millisecond)
-		r.setFate(nil)
-		for _, name := range owners {
-			go func() { _, _ = r.nodes[name].read("{t}a", 3) }()
-		}
-		for range 300 {
-			time.Sleep(time.Millisecond)
-			r.wantWholeOrAbsent("during the reads")
-		}
 	})
 }
 
 // A stalled transaction keeps no slot from the last node, nor from deletes while the other disks are full.
 func TestStalledTransactionBlocksNoRecovery(t *testing.T) {
-	bubble(t, 3, Options{}, func(r *rig) {
+	bubble(t, 3, storeFirst, func(r *rig) {
 		lead, run := r.nodes[r.list("{t}").Owners[0]], r.transactions()
 		failing := func(f fate) {
 			r.setFate(func(_, _ string, kind uint8) fate {

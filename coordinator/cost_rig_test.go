@@ -95,6 +95,9 @@ func newSkewedCluster(t *testing.T, ahead map[string]time.Duration) *meteredClus
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	for _, n := range r.nodes {
+		r.introduceProcesses(n)
+	}
+	for _, n := range r.nodes {
 		r.done.Go(func() { _ = n.store.Run(ctx) })
 		r.done.Go(func() { _ = n.replica.Run(ctx) })
 		r.done.Go(func() { _ = n.Run(ctx) })

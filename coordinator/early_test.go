@@ -12,13 +12,10 @@ import (
 
 // This file tests the early reply, with which the origin of a write counts its own vote.
 
-// roundTrip is that of a rig's usual messages.
-const roundTrip = 2 * time.Millisecond
-
 func TestWriteThroughAnOwnerTakesOneRoundTrip(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 5, func(r *termRig) {
-		for _, c := range [][2]string{{"INCR " + ticket, ":2"}, {"SET " + receipt + " v", "+OK"}, {"RPUSH {t}list a b", ":2"}} {
+	withTermsAnd(t, 5, storeFirst, func(r *termRig) {
+		for _, c := range [][2]string{{"INCR " + ticket, ":2"}, {"SET " + stub + " v", "+OK"}, {"RPUSH {t}list a b", ":2"}} {
 			began := time.Now()
 			r.want(c[0], r.do(r.second, c[0]), c[1])
 			if took := time.Since(began); took != roundTrip {
@@ -34,7 +31,7 @@ func TestWriteThroughAnOwnerTakesOneRoundTrip(t *testing.T) {
 // The leader alone is no quorum.
 func TestEarlyReplyWaitsForTheOriginsCopy(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withTermsAnd(t, 3, storeFirst, func(r *termRig) {
 		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindApply} })
 		if got := r.draw(r.second); !strings.Contains(got, "UNCERTAIN") || r.leader.Stats().EarlyReplies != 1 {
 			t.Errorf("the client gets %q, after %d early replies", got, r.leader.Stats().EarlyReplies)
@@ -45,7 +42,7 @@ func TestEarlyReplyWaitsForTheOriginsCopy(t *testing.T) {
 // Rule 5: the origin stores its copy only after a takeover, whose leader has given out the same number.
 func TestEarlyReplyOfARevokedTerm(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withTermsAnd(t, 3, storeFirst, func(r *termRig) {
 		r.setFate(func(from, _ string, kind uint8) (f fate) {
 			if from == r.leader.name && kind == peer.KindApply {
 				return overtaken
@@ -64,16 +61,16 @@ func TestEarlyReplyOfARevokedTerm(t *testing.T) {
 func TestEarlyReplyOfAShadowedWrite(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		withRig(t, 3, Options{}, &rig{ahead: map[string]time.Duration{}}, func(base *rig) {
+		withRig(t, 3, storeFirst, &rig{ahead: map[string]time.Duration{}}, func(base *rig) {
 			r := newTermRig(base)
 			r.second.replica.ObserveTimestamp(hlc.TimestampAt(time.Now().Add(time.Second).UnixMilli()))
 			r.setFate(only(r.leader.name, peer.KindApply, fate{loseRequest: true}))
-			if err := r.second.write(put(receipt, "old"))[0].Err; err != nil {
+			if err := r.second.write(put(stub, "old"))[0].Err; err != nil {
 				t.Fatal(err)
 			}
 			r.setFate(nil)
-			r.want("the client", r.do(r.second, "SET "+receipt+" new"), "+OK")
-			if got := text(r.second.holds(receipt)); got != "new" || r.leader.Stats().EarlyReplies != 1 {
+			r.want("the client", r.do(r.second, "SET "+stub+" new"), "+OK")
+			if got := text(r.second.holds(stub)); got != "new" || r.leader.Stats().EarlyReplies != 1 {
 				t.Errorf("the origin has %q, after %d early replies", got, r.leader.Stats().EarlyReplies)
 			}
 		})

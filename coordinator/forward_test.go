@@ -105,7 +105,7 @@ func TestForwardNotOwner(t *testing.T) {
 // A write that may have been started is not tried again.
 func TestForwardLost(t *testing.T) {
 	for what, f := range map[string]fate{"silent": {loseReply: true}, "cut": {cut: true}, "lost": {loseRequest: true}} {
-		bubble(t, 5, Options{}, func(r *rig) {
+		bubble(t, 5, storeFirst, func(r *rig) {
 			out, p := r.outsider("k")
 			r.setFate(only(p.Owners[0], peer.KindExec, f))
 			began := time.Now()
@@ -123,6 +123,24 @@ func TestForwardLost(t *testing.T) {
 				want = "(none)"
 			}
 			if v, err := out.get("k"); v != want || err != nil {
+				t.Fatal(what, v, err)
+			}
+		})
+	}
+}
+
+// A write whose answer does not come is settled, and counts once.
+func TestForwardSettled(t *testing.T) {
+	for what, f := range map[string]fate{"silent": {loseReply: true}, "cut": {cut: true}, "lost": {loseRequest: true}} {
+		bubble(t, 5, Options{}, func(r *rig) {
+			out, p := r.outsider("k")
+			r.setFate(only(p.Owners[0], peer.KindExec, f))
+			time.AfterFunc(roundTrip, func() { r.setFate(nil) })
+			if v, err := out.incr("k"); v != "1" || err != nil {
+				t.Fatal(what, v, err)
+			}
+			time.Sleep(time.Second)
+			if v, err := out.get("k"); v != "1" || err != nil {
 				t.Fatal(what, v, err)
 			}
 		})
@@ -267,7 +285,7 @@ func TestBusyOwnerIsWaitedFor(t *testing.T) {
 		owner.SetExecutor(func(ctx context.Context, req quorum.Request, x *forward.Exec) {
 			time.Sleep(took)
 			end := time.Now().Add(route.DefaultTimeout)
-			run(ctx, quorum.Request{Limits: route.Limits{StartBy: end, Deadline: end, Last: time.Now().Add(wire.MaxBusy)}}, x)
+			run(ctx, quorum.Request{Limits: route.Limits{StartBy: end, Deadline: end, Last: time.Now().Add(wire.MaxBusy)}, Receipts: req.Receipts}, x)
 		})
 		if v, err := out.incr("k"); v != "1" || err != nil || out.Degraded(owner.name) {
 			t.Fatal(v, err, out.Degraded(owner.name))

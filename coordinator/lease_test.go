@@ -48,10 +48,10 @@ func TestLeaseSavesTheRead(t *testing.T) {
 			{r.leader, "INCR " + ticket, ":2", 0},
 			{r.second, "INCR " + ticket, ":3", 0},
 			{r.nonOwner(), "INCR " + ticket, ":4", 0},
-			{r.second, "EXPIRE " + receipt + " 100", ":0", 0},
+			{r.second, "EXPIRE " + stub + " 100", ":0", 0},
 			{r.nonOwner(), "STRLEN " + ticket, ":1", 0},
-			{r.nonOwner(), "EXISTS " + ticket + " " + receipt, ":1", 0},
-			{r.leader, "EXPIRE " + receipt + " 100", ":0", 1},
+			{r.nonOwner(), "EXISTS " + ticket + " " + stub, ":1", 0},
+			{r.leader, "EXPIRE " + stub + " 100", ":0", 1},
 			{r.leader, "STRLEN " + ticket, ":1", 1},
 		} {
 			if got := r.messagesFor(c.at, c.line, c.want, peer.KindRead, peer.KindVerify); got != c.questions {
@@ -64,43 +64,51 @@ func TestLeaseSavesTheRead(t *testing.T) {
 // The other owners acknowledge a write while the holder is away. Whatever it runs next sees that write, or is uncertain.
 func TestWokenHolderMissesNoWrite(t *testing.T) {
 	t.Parallel()
-	line := func(text string) drawFunc { return func(r *termRig, n *node) string { return r.do(n, text) } }
-	leader, third := func(r *termRig) *node { return r.leader }, func(r *termRig) *node { return r.third }
-	for name, c := range map[string]struct {
-		draw drawFunc
-		at   func(*termRig) *node
-		want string
-	}{
-		"an update":                  {(*termRig).draw, leader, "UNCERTAIN"},
-		"a forwarded update":         {(*termRig).draw, third, ":11"},
-		"a commit":                   {(*termRig).drawWithRecord, leader, ":11"},
-		"another node's commit":      {(*termRig).drawWithoutRecord, third, ":11"},
-		"a commit without a record":  {(*termRig).drawWithoutRecord, leader, "UNCERTAIN"},
-		"an update without a write":  {line("EXPIRE " + receipt + " 100"), leader, ":1"},
-		"a forwarded read":           {line("STRLEN " + receipt), (*termRig).nonOwner, ":4"},
-		"a transaction that reads":   {(*termRig).peekLocked, leader, ":4"},
-		"a transaction of two slots": {(*termRig).copyToAnotherSlot, leader, "UNCERTAIN"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			withTerms(t, 5, func(r *termRig) {
-				r.do(r.leader, "INCR "+r.neighbour())
-				time.Sleep(time.Second)
-				if r.messagesFor(r.leader, "INCR "+ticket, ":2", peer.KindRead) > 0 {
-					t.Fatal("the leader has no lease")
-				}
-				r.whileAbsent(r.leader, func() {
-					if done := r.second.write(put(ticket, "10"), put(receipt, "1000")); done[0].Err != nil || done[1].Err != nil {
-						t.Fatal(done)
+	inBothProtocols(t, func(t *testing.T, opts Options) {
+		line := func(text string) drawFunc { return func(r *termRig, n *node) string { return r.do(n, text) } }
+		leader, third := func(r *termRig) *node { return r.leader }, func(r *termRig) *node { return r.third }
+		for name, c := range map[string]struct {
+			draw drawFunc
+			at   func(*termRig) *node
+			want string
+
+			isUncertain bool // if the holder stores first
+		}{
+			"an update":                  {(*termRig).draw, leader, ":11", true},
+			"a forwarded update":         {(*termRig).draw, third, ":11", false},
+			"a commit":                   {(*termRig).drawWithRecord, leader, ":11", false},
+			"another node's commit":      {(*termRig).drawWithoutRecord, third, ":11", false},
+			"a commit without a record":  {(*termRig).drawWithoutRecord, leader, ":11", true},
+			"an update without a write":  {line("EXPIRE " + stub + " 100"), leader, ":1", false},
+			"a forwarded read":           {line("STRLEN " + stub), (*termRig).nonOwner, ":4", false},
+			"a transaction that reads":   {(*termRig).peekLocked, leader, ":4", false},
+			"a transaction of two slots": {(*termRig).copyToAnotherSlot, leader, ":4", true},
+		} {
+			t.Run(name, func(t *testing.T) {
+				withTermsAnd(t, 5, opts, func(r *termRig) {
+					r.do(r.leader, "INCR "+r.neighbour())
+					time.Sleep(time.Second)
+					if r.messagesFor(r.leader, "INCR "+ticket, ":2", peer.KindRead) > 0 {
+						t.Fatal("the leader has no lease")
+					}
+					r.whileAbsent(r.leader, func() {
+						if done := r.second.write(put(ticket, "10"), put(stub, "1000")); done[0].Err != nil || done[1].Err != nil {
+							t.Fatal(done)
+						}
+					})
+					got := c.draw(r, c.at(r))
+					if isUncertain := strings.Contains(got, "UNCERTAIN") || strings.Contains(got, "may or may not"); isUncertain {
+						got = "UNCERTAIN"
+					}
+					if c.isUncertain {
+						r.want("the client", got, r.byProtocol(c.want, "UNCERTAIN"))
+					} else {
+						r.want("the client", got, c.want)
 					}
 				})
-				got := c.draw(r, c.at(r))
-				if isUncertain := strings.Contains(got, "UNCERTAIN") || strings.Contains(got, "may or may not"); isUncertain {
-					got = "UNCERTAIN"
-				}
-				r.want("the client", got, c.want)
 			})
-		})
-	}
+		}
+	})
 }
 
 // The other owners have stored a commit that has not reached its leader, which still holds the lock.
@@ -114,8 +122,8 @@ func TestLeasedReadSeesACommitAroundItsLeader(t *testing.T) {
 				}
 				return f
 			})
-		}, receipt), ":2")
-		r.want("the reader", r.do(r.nonOwner(), "STRLEN "+receipt), ":1")
+		}, stub), ":2")
+		r.want("the reader", r.do(r.nonOwner(), "STRLEN "+stub), ":1")
 		r.setFate(nil)
 	})
 }
@@ -174,19 +182,19 @@ func TestTwoOwnersTakeNoLease(t *testing.T) {
 // neighbour returns a key in another slot of the ticket's leader.
 func (r *termRig) neighbour() string { return r.keyLedBy(r.leader) }
 
-// peekLocked returns the length of the receipt, which it reads in a two-phase commit.
-func (r *termRig) peekLocked(n *node) string { return r.inTwoPhases(n, "strlen "+receipt) }
+// peekLocked returns the length of the stub, which it reads in a two-phase commit.
+func (r *termRig) peekLocked(n *node) string { return r.inTwoPhases(n, "strlen "+stub) }
 
-// copyToAnotherSlot reads the receipt, and has its only write in another slot.
+// copyToAnotherSlot reads the stub, and has its only write in another slot.
 func (r *termRig) copyToAnotherSlot(n *node) string {
-	return r.inTwoPhases(n, "incr "+r.neighbour(), "strlen "+receipt)
+	return r.inTwoPhases(n, "incr "+r.neighbour(), "strlen "+stub)
 }
 
 // A node whose clients write without a leader makes no promise, so those writes wait for nobody. Leases return after them.
 func TestLeaderlessWritesWaitForNoHolder(t *testing.T) {
 	t.Parallel()
 	withTerms(t, 3, func(r *termRig) {
-		r.second.write(put(receipt, "first"))
+		r.second.write(put(stub, "first"))
 		for range 3 {
 			time.Sleep(time.Second)
 			if r.messagesFor(r.leader, "INCRBY "+ticket+" 0", ":1", peer.KindRead) == 0 {
@@ -195,18 +203,18 @@ func TestLeaderlessWritesWaitForNoHolder(t *testing.T) {
 		}
 		r.setFate(func(_, to string, _ uint8) fate { return fate{loseRequest: to == r.leader.name} })
 		began := time.Now()
-		if err := r.second.write(put(receipt, "second"))[0].Err; err != nil || time.Since(began) > 5*time.Millisecond {
+		if err := r.second.write(put(stub, "second"))[0].Err; err != nil || time.Since(began) > 5*time.Millisecond {
 			t.Errorf("beside a frozen leader: %v, after %v", err, time.Since(began))
 		}
 		r.setFate(nil)
 		time.Sleep(time.Minute)
 		r.messagesFor(r.leader, "INCRBY "+ticket+" 0", ":1")
-		if r.messagesFor(r.leader, "APPEND "+receipt+" !", ":7", peer.KindRead) == 0 {
+		if r.messagesFor(r.leader, "APPEND "+stub+" !", ":7", peer.KindRead) == 0 {
 			t.Error("the leader has a lease on a slot in which it lacks a write")
 		}
 		time.Sleep(time.Second)
-		r.messagesFor(r.leader, "APPEND "+receipt+" !", ":8")
-		if r.messagesFor(r.leader, "APPEND "+receipt+" !", ":9", peer.KindRead) != 0 {
+		r.messagesFor(r.leader, "APPEND "+stub+" !", ":8")
+		if r.messagesFor(r.leader, "APPEND "+stub+" !", ":9", peer.KindRead) != 0 {
 			t.Error("the lease has not returned")
 		}
 	})
@@ -215,26 +223,44 @@ func TestLeaderlessWritesWaitForNoHolder(t *testing.T) {
 // Only the first update of a leader that is cut off runs. The next ones wait for their reads, and so stay certain.
 func TestSilenceSuspendsTheLease(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
-		r.setFate(func(from, _ string, _ uint8) fate { return fate{loseRequest: from == r.leader.name} })
-		first := r.begin((*termRig).draw, r.leader)
-		second := r.begin((*termRig).draw, r.leader)
-		<-first
-		if got := <-second; text(r.leader.holds(ticket)) != "2" || !strings.Contains(got, "NOQUORUM") {
-			t.Errorf("the leader has %s, and the second client gets %q", text(r.leader.holds(ticket)), got)
-		}
+	inBothProtocols(t, func(t *testing.T, opts Options) {
+		withTermsAnd(t, 3, opts, func(r *termRig) {
+			r.setFate(func(from, _ string, _ uint8) fate { return fate{loseRequest: from == r.leader.name} })
+			first := r.begin((*termRig).draw, r.leader)
+			second := r.begin((*termRig).draw, r.leader)
+			<-first
+			if got := <-second; text(r.leader.holds(ticket)) != r.byProtocol("1", "2") || !strings.Contains(got, "NOQUORUM") {
+				t.Errorf("the leader has %s, and the second client gets %q", text(r.leader.holds(ticket)), got)
+			}
+		})
 	})
 }
 
 // The first write around a frozen holder does not wait until that is suspected.
 func TestFirstLeaderlessWriteRevokesAFrozenHolder(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withTermsAnd(t, 3, storeFirst, func(r *termRig) {
 		r.setFate(func(_, to string, _ uint8) fate { return fate{loseRequest: to == r.leader.name} })
 		began := time.Now()
 		if err := r.second.write(put(ticket, "10"))[0].Err; err != nil || time.Since(began) > 2*driver.QueueWait {
 			t.Errorf("%v, after %v", err, time.Since(began))
 		}
+		r.setFate(nil)
+		r.want("the holder's next client", r.draw(r.third), ":11")
+	})
+}
+
+// Only a witness can say that the holder has failed, and not the writer (rule 9 of package commitpoint).
+func TestLeaderlessWriteWaitsUntilTheHolderIsAbsent(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		r.setFate(func(_, to string, _ uint8) fate { return fate{loseRequest: to == r.leader.name} })
+		written := make(chan error, 1)
+		go func() { written <- r.second.write(put(ticket, "10"))[0].Err }()
+		if time.Sleep(peer.SuspectAfter); len(written) > 0 {
+			t.Error("the write has not waited")
+		}
+		r.whileAbsent(r.leader, func() { r.want("the write", fmt.Sprint(<-written), "<nil>") })
 		r.setFate(nil)
 		r.want("the holder's next client", r.draw(r.third), ":11")
 	})

@@ -18,8 +18,12 @@ import (
 
 // ordered runs a test with the owners of the key k, once they lead their slots. do runs a command, and returns the words of its reply.
 func ordered(t *testing.T, test func(r *rig, do func(*node, string) string, leader, second, third *node)) {
+	orderedWith(t, Options{}, test)
+}
+
+func orderedWith(t *testing.T, opts Options, test func(r *rig, do func(*node, string) string, leader, second, third *node)) {
 	t.Parallel()
-	bubble(t, 3, Options{}, func(r *rig) {
+	bubble(t, 3, opts, func(r *rig) {
 		r.realReads = true
 		r.pipelines(false)
 		do := func(n *node, text string) string {
@@ -77,34 +81,36 @@ func TestSetWaitsForTransaction(t *testing.T) {
 }
 
 func TestRepeatedSetNeverReturns(t *testing.T) {
-	for later, want := range map[string]string{"SET k later": "later", "DEL k": ""} {
-		t.Run(later, func(t *testing.T) {
-			ordered(t, func(r *rig, do func(*node, string) string, leader, second, _ *node) {
-				r.setFate(only(leader.name, peer.KindExec, fate{delay: 300 * time.Millisecond}))
-				suspect := func(name string) {
-					r.mu.Lock()
-					defer r.mu.Unlock()
-					r.suspected = name
-				}
-				time.AfterFunc(time.Millisecond, func() { suspect(leader.name) })
-				began := time.Now()
-				do(second, "SET k old")
-				if took := time.Since(began); took < 100*time.Millisecond || took > 200*time.Millisecond {
-					t.Errorf("SET is repeated after %v, want just after its fence", took)
-				}
-				do(second, later)
-				suspect("")
-				time.Sleep(time.Second)
-				if got := do(leader, "GET k"); got != want {
-					t.Errorf("k is %q, want %q", got, want)
-				}
+	inBothProtocols(t, func(t *testing.T, opts Options) {
+		for later, want := range map[string]string{"SET k later": "later", "DEL k": ""} {
+			t.Run(later, func(t *testing.T) {
+				orderedWith(t, opts, func(r *rig, do func(*node, string) string, leader, second, _ *node) {
+					r.setFate(only(leader.name, peer.KindExec, fate{delay: 300 * time.Millisecond}))
+					suspect := func(name string) {
+						r.mu.Lock()
+						defer r.mu.Unlock()
+						r.suspected = name
+					}
+					time.AfterFunc(time.Millisecond, func() { suspect(leader.name) })
+					began := time.Now()
+					do(second, "SET k old")
+					if took := time.Since(began); took < 100*time.Millisecond && !second.Leadership.HoldsWrites() || took > 200*time.Millisecond {
+						t.Errorf("SET is repeated after %v, want just after its fence, or at once if it is settled", took)
+					}
+					do(second, later)
+					suspect("")
+					time.Sleep(time.Second)
+					if got := do(leader, "GET k"); got != want {
+						t.Errorf("k is %q, want %q", got, want)
+					}
+				})
 			})
-		})
-	}
+		}
+	})
 }
 
 func TestReadIncludesLeader(t *testing.T) {
-	ordered(t, func(r *rig, do func(*node, string) string, leader, second, third *node) {
+	orderedWith(t, storeFirst, func(r *rig, do func(*node, string) string, leader, second, third *node) {
 		r.delayFrom(leader, []*node{second, third}, peer.KindApply)
 		var setter sync.WaitGroup
 		defer setter.Wait()
@@ -114,6 +120,35 @@ func TestReadIncludesLeader(t *testing.T) {
 			if got := do(n, "GET k"); got != "new" {
 				t.Errorf("GET at %s sees %q", n.name, got)
 			}
+		}
+	})
+}
+
+// A follower has a write that its leader still holds. Once a read has shown it, all later ones do.
+func TestReadOfAHeldWrite(t *testing.T) {
+	ordered(t, func(r *rig, do func(*node, string) string, leader, second, third *node) {
+		r.setFate(func(from, to string, kind uint8) fate {
+			if from != leader.name || kind != peer.KindApply {
+				return fate{}
+			}
+			if to == second.name {
+				return fate{loseReply: true}
+			}
+			return overtaken
+		})
+		var setter sync.WaitGroup
+		defer setter.Wait()
+		setter.Go(func() { do(leader, "SET k new") })
+		time.Sleep(2 * roundTrip)
+		if held, admitted := text(leader.holds("k")), text(second.holds("k")); held != "0" || admitted != "new" {
+			t.Fatalf("the leader has %q, and the follower %q", held, admitted)
+		}
+		var seen []string
+		for _, n := range []*node{third, second, leader, third} {
+			seen = append(seen, do(n, "GET k"))
+		}
+		if !slices.IsSorted(seen) || seen[len(seen)-1] != "new" {
+			t.Errorf("the reads see %q", seen)
 		}
 	})
 }

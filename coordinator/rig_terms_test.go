@@ -17,8 +17,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// ticket is the counter from which the tests of terms draw numbers. receipt is in the same slot.
-const ticket, receipt = "{t}ticket", "{t}receipt"
+// ticket is the counter from which the tests of terms draw numbers. stub is in the same slot.
+const ticket, stub = "{t}ticket", "{t}stub"
 
 // termRig is a rig in which the first owner leads the ticket's slot, and has given out the number 1.
 type termRig struct {
@@ -28,7 +28,11 @@ type termRig struct {
 }
 
 func withTerms(t *testing.T, nodes int, test func(r *termRig)) {
-	bubble(t, nodes, Options{}, func(base *rig) { test(newTermRig(base)) })
+	withTermsAnd(t, nodes, Options{}, test)
+}
+
+func withTermsAnd(t *testing.T, nodes int, opts Options, test func(r *termRig)) {
+	bubble(t, nodes, opts, func(base *rig) { test(newTermRig(base)) })
 }
 
 func newTermRig(base *rig) *termRig {
@@ -71,14 +75,27 @@ func (r *termRig) want(who, got, want string) {
 	}
 }
 
+// byProtocol returns what a test expects with the usual options, or with storeFirst.
+func (r *termRig) byProtocol(usual, storingFirst string) string {
+	if r.leader.Leadership.HoldsWrites() {
+		return usual
+	}
+	return storingFirst
+}
+
 // draw increments the ticket in one phase.
 func (r *termRig) draw(n *node) string { return r.do(n, "INCR "+ticket) }
 
 // drawWithoutRecord increments the ticket in two phases.
 func (r *termRig) drawWithoutRecord(n *node) string { return r.drawLocked(n, func() {}) }
 
-// drawWithRecord also increments the receipt, and so needs a commit record.
-func (r *termRig) drawWithRecord(n *node) string { return r.drawLocked(n, func() {}, receipt) }
+// drawWithRecord also increments the stub, and so needs a commit record first, unless its node is the leader.
+func (r *termRig) drawWithRecord(n *node) string { return r.drawLocked(n, func() {}, stub) }
+
+// drawAcrossSlots also increments a key in another slot of the leader, and so needs a commit record first at any node.
+func (r *termRig) drawAcrossSlots(n *node) string {
+	return r.drawLocked(n, func() {}, stub, r.neighbour())
+}
 
 // drawLocked increments the ticket and some more keys in two phases. Only its first run calls beforeCommit.
 func (r *termRig) drawLocked(n *node, beforeCommit func(), more ...string) (reply string) {
@@ -145,6 +162,7 @@ type drawFunc func(*termRig, *node) string
 
 var allDraws = map[string]drawFunc{
 	"one phase": (*termRig).draw, "without a record": (*termRig).drawWithoutRecord, "with a record": (*termRig).drawWithRecord,
+	"across slots": (*termRig).drawAcrossSlots,
 }
 
 // begin starts a client, and returns once that has got as far as it can without a delayed message.
@@ -191,6 +209,16 @@ func (r *termRig) wantAtAnotherOwner(number string) {
 	second, third := text(r.second.holds(ticket)), text(r.third.holds(ticket))
 	if second != number && third != number {
 		r.t.Errorf("%s is acknowledged, but the other owners have %s and %s", number, second, third)
+	}
+}
+
+// wantAtAllOwners ends all faults of messages, and checks the value that the owners converge on. The key is in the ticket's slot.
+func (r *termRig) wantAtAllOwners(name, value string) {
+	r.t.Helper()
+	r.calm()
+	r.converge(name)
+	for _, n := range []*node{r.leader, r.second, r.third} {
+		r.want(name+" at "+n.name, text(n.holds(name)), value)
 	}
 }
 

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -67,6 +68,9 @@ type rig struct {
 	busy      bool          // nodes that are late are busy: what they are asked may take its time
 }
 
+// roundTrip is that of a rig's usual messages.
+const roundTrip = 2 * time.Millisecond
+
 // fate is what happens to one call.
 type fate struct {
 	delay       time.Duration // each way; 0: a millisecond
@@ -114,6 +118,16 @@ func (n *node) setView(v route.View) {
 	n.view = v
 }
 
+// storeFirst are the options of nodes beside one of release 0.14: the gate of package commitpoint is closed, and so a leader stores a
+// write before it sends the copies. The tests that use them go with that protocol.
+var storeFirst = Options{IsUpgraded: func() bool { return false }}
+
+// inBothProtocols runs a test with the usual options, and with storeFirst.
+func inBothProtocols(t *testing.T, test func(t *testing.T, opts Options)) {
+	t.Run("commit point", func(t *testing.T) { test(t, Options{}) })
+	t.Run("store first", func(t *testing.T) { test(t, storeFirst) })
+}
+
 // bubble runs a test of a cluster in virtual time.
 func bubble(t *testing.T, n int, opts Options, test func(r *rig)) {
 	bubbleLimited(t, n, opts, 0, test)
@@ -157,6 +171,9 @@ func withRig(t rapid.TB, n int, opts Options, r *rig, test func(r *rig)) {
 	if r.nonMember != "" {
 		r.nodes[r.nonMember] = r.start(ctx, r.nonMember, opts, table)
 	}
+	for _, n := range r.nodes {
+		r.introduceProcesses(n)
+	}
 	for _, n := range r.nodes { // only now, because their calls read r.nodes
 		n.runInBackground(ctx)
 	}
@@ -191,6 +208,17 @@ func (r *rig) start(ctx context.Context, name string, opts Options, table *ring.
 	return n
 }
 
+// introduceProcesses does what a node's handshakes would: it learns which process runs each node, and whether all are upgraded.
+func (r *rig) introduceProcesses(n *node) {
+	n.SetProcess(n.name, 1)
+	for name := range r.nodes {
+		if name != n.name {
+			n.SetProcess(name, 1)
+		}
+	}
+	n.Leadership.CheckUpgrade()
+}
+
 // runInBackground begins a node's background work as a coordinator.
 func (n *node) runInBackground(ctx context.Context) {
 	var own context.Context
@@ -208,6 +236,7 @@ func (n *node) variant(name string, r *replica.Replica, peers route.Peers) *node
 	opts.Self = name
 	v.Coordinator = New(opts, r, peers, v)
 	v.SetExecutor(v.execute)
+	n.rig.introduceProcesses(v)
 	return v
 }
 
@@ -273,7 +302,18 @@ func (n *node) execute(ctx context.Context, req quorum.Request, x *forward.Exec)
 			n.Write(ctx, req, writes)
 			cmd.Reply, cmd.Err = []byte("OK"), writes[0].Err
 		case "INCR":
-			writes := []quorum.Write{{Update: replica.Update{Key: key, Operation: &always{Kind: replica.Incr, By: 1}}, Quorum: x.Quorum, Read: quorum.QuorumRead, AsFallback: cmd.AsFallback}}
+			var before int
+			increment := decide(func(cur *version.Cell, _ int64) (replica.Change, error) {
+				before, _ = strconv.Atoi(text(cur))
+				return replica.Change{Kind: replica.Incr, By: 1}, nil
+			})
+			req.Receipts.AppendOutcome = func(dst []byte, _ int, _ replica.Operation, err error) []byte {
+				return forward.AppendOutcome(dst, i, &forward.Command{Reply: fmt.Append(nil, before+1), Err: err})
+			}
+			writes := []quorum.Write{{
+				Update: replica.Update{Key: key, Operation: increment}, Quorum: x.Quorum, Read: quorum.QuorumRead, AsFallback: cmd.AsFallback,
+				HasReceipt: cmd.HasReceipt,
+			}}
 			n.Write(ctx, req, writes)
 			cmd.Reply, cmd.Err = fmt.Append(nil, writes[0].Update.Number), writes[0].Err
 		}

@@ -306,6 +306,7 @@ func TestOldCellsAreNotSent(t *testing.T) {
 	bubble(t, 6, Options{Timeout: 10 * time.Second}, func(r *rig) {
 		p := r.list("k")
 		n := r.nodes[p.Owners[0]]
+		r.releasePromises()
 		r.setFate(func(_, to string, _ uint8) fate { return fate{loseRequest: to == p.Owners[2]} })
 		if w := n.write(put("k", "v")); w[0].Err != nil {
 			t.Fatal(w[0].Err)

@@ -345,8 +345,8 @@ func TestReadAfterWatchIsNotOlder(t *testing.T) {
 				client, _ = r.outsider("k")
 			}
 			r.fateOf(leader, fate{loseRequest: true}, peer.KindApply, peer.KindHint)
-			r.client()(leader, "SET k new")
-			time.Sleep(time.Minute) // the leader no longer takes the others for degraded
+			leader.write(put("k", "new")) // as a DPUT, which the leader does not hold
+			time.Sleep(time.Minute)       // the leader no longer takes the others for degraded
 			r.setFate(func(_, _ string, kind uint8) fate {
 				if kind == peer.KindApply {
 					return fate{delay: 20 * time.Millisecond}

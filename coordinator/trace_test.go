@@ -35,7 +35,8 @@ import (
 //	owners KEY...      prints each key's slot and owners, the leader first
 //	state KEY...       prints each live node's values, locks and commit records
 //
-// A message is printed with the time since its directive began, and with its answer.
+// A message is printed with the time since its directive began, and with its answer. Admit is a copy with a stamp, which its
+// sender has not stored yet, and Apply is one without.
 func TestTraces(t *testing.T) {
 	datadriven.Walk(t, "testdata/traces", func(t *testing.T, path string) {
 		synctest.Test(t, func(t *testing.T) {
@@ -231,9 +232,17 @@ func describeRequest(kind uint8, body []byte) (string, func(answer []byte) strin
 		record, _ := wire.CutRecordTrailer(body)
 		return describeRequest(peer.KindCommitRecord, record)
 	case peer.KindApply:
-		plain, _ := wire.CutTag(slices.Clone(body))
+		stamp, plain := wire.CutStamp(slices.Clone(body))
+		plain, _ = wire.CutTag(plain)
 		cells, _, err := wire.DecodeApplyFor(plain)
+		if stamp != nil {
+			return "Admit " + describeCells(mustDecode(cells, err)), ok
+		}
 		return "Apply " + describeCells(mustDecode(cells, err)), ok
+	case peer.KindSettle:
+		return "Settle", ok
+	case peer.KindProgress:
+		return "Progress", ok
 	case peer.KindCommitRecord:
 		if cells := mustDecode(wire.DecodeCommitRecord(body)).Cells; len(cells) > 0 {
 			return "StoreRecord " + describeCells(cells), ok

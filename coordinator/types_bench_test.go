@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -41,8 +42,12 @@ func (d direct) Call(to string, _ peer.Class, kind uint8, body []byte, _ time.Ti
 		n.Forwarder.ServeExec(d.from, body, stamp(), a)
 	case peer.KindTxn:
 		n.Participant.ServeTxn(d.from, body, false, a)
-	case peer.KindLeadership, peer.KindRecordInTerm:
+	case peer.KindLeadership, peer.KindRecordInTerm, peer.KindSettle, peer.KindProgress:
 		n.serve(d.from, kind, body, a)
+	case peer.KindApply, peer.KindHint:
+		if plain, to := n.OpenCopy(quorum.Copy{From: d.from, Kind: kind, Request: body, Sent: stamp()}, a); to != nil {
+			n.replica.Serve(kind, plain, stamp(), to)
+		}
 	default:
 		if kind == peer.KindRead && wire.IsOrderedRead(body) {
 			n.replica.ServeOrderedRead(body, n.leader, a)
@@ -67,6 +72,9 @@ func benchCluster(b *testing.B) func(lines ...string) []command.Call {
 		r.nodes[name] = n
 	}
 	run := r.pipelines(false)
+	for _, n := range r.nodes {
+		r.introduceProcesses(n)
+	}
 	for _, n := range r.nodes {
 		r.done.Go(func() { _ = n.store.Run(ctx) })
 		r.done.Go(func() { _ = n.replica.Run(ctx) })

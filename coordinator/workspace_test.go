@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -198,20 +199,26 @@ func TestValidationReadsAQuorum(t *testing.T) {
 // A script ends although another owner writes its key all the time: it then uses that key at its leader.
 func TestScriptOnAKeyThatKeepsChanging(t *testing.T) {
 	t.Parallel()
-	bubble(t, 3, Options{}, func(r *rig) {
-		do := r.client()
-		_, second, third := r.ownersOf("k")
-		writes := 0
-		runs := r.script(second, func(call caller) {
-			call("GET k")
-			writes++
-			do(third, fmt.Sprint("SET k ", "v", writes))
-			time.Sleep(10 * time.Millisecond)
-			call("INCR runs")
+	inBothProtocols(t, func(t *testing.T, opts Options) {
+		bubble(t, 3, opts, func(r *rig) {
+			do := r.client()
+			_, second, third := r.ownersOf("k")
+			writes := 0
+			runs := r.script(second, func(call caller) {
+				call("GET k")
+				writes++
+				if value := fmt.Sprint("v", writes); third.Leadership.HoldsWrites() {
+					third.write(put("k", value)) // a SET would wait for the script's lock, and end it when it is settled
+				} else {
+					do(third, "SET k "+value)
+				}
+				time.Sleep(10 * time.Millisecond)
+				call("INCR runs")
+			})
+			if counted := r.number(second, "runs"); runs > 3 || counted != 1 {
+				t.Errorf("%d runs, of which %d count", runs, counted)
+			}
 		})
-		if counted := r.number(second, "runs"); runs > 3 || counted != 1 {
-			t.Errorf("%d runs, of which %d count", runs, counted)
-		}
 	})
 }
 
@@ -423,10 +430,16 @@ func TestScriptInOneSlotHasACommitRecord(t *testing.T) {
 				call("HSET {s}job at %s", n.name)
 				call("LPUSH {s}queue job")
 			})
-			time.Sleep(time.Second)
-			if r.count(peer.KindCommitRecord) == 0 {
-				t.Errorf("two writes at %s have committed without a record", n.name)
+			synctest.Wait()
+			records := 0
+			for _, holder := range r.nodes {
+				records += holder.replica.CommitRecords().Len()
 			}
+			if records < 2 {
+				t.Errorf("two writes at %s have committed with %d copies of a record", n.name, records)
+			}
+			time.Sleep(time.Second)
+			r.atRest()
 		}
 	})
 }

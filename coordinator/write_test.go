@@ -176,7 +176,7 @@ func TestWriteToPendingOwner(t *testing.T) {
 	})
 }
 
-// A batch is one request to each other owner. Operations on one key keep
+// A batch is one request to each other owner, for each lane. Operations on one key keep
 // their order; one that is refused does not touch its neighbours; one that
 // changes nothing is answered without anybody else.
 func TestWriteBatch(t *testing.T) {
@@ -199,8 +199,8 @@ func TestWriteBatch(t *testing.T) {
 		if w[6].Update.Number != 10 {
 			t.Fatal(w[6].Update.Number)
 		}
-		// Two groups, by W; the keys to check go in one read.
-		if apply, read := r.count(peer.KindApply), r.count(peer.KindRead); apply != 4 || read != 1 {
+		// Three groups, by lane and W; the keys to check go in one read.
+		if apply, read := r.count(peer.KindApply), r.count(peer.KindRead); apply != 6 || read != 1 {
 			t.Fatalf("%d applies, %d reads", apply, read)
 		}
 		if w := n.write(asIs); w[0].Err != nil || r.count(peer.KindApply) != 0 {

@@ -271,6 +271,8 @@ func (n *fakeNode) Forward(ctx context.Context, node string, x *forward.Exec) {
 
 func (n *fakeNode) MayBeBulk(wire.Key) bool { return false }
 
+func (n *fakeNode) GivesReceipts(route.Quorum) bool { return true }
+
 func (n *fakeNode) Ejection() outlier.Ejection { return outlier.Ejection{} }
 
 func (n *fakeNode) ReachesOtherSite() bool { return false }

@@ -3,15 +3,20 @@ package forward
 import (
 	"bytes"
 	"errors"
+	"reflect"
 	"testing"
 	"time"
 
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/commitpoint"
 	"github.com/dynaring/dynaring/coordinator/leadership"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 func drawExec(t *rapid.T) *Exec {
@@ -28,6 +33,13 @@ func drawExec(t *rapid.T) *Exec {
 		x.Revoked, x.Tag = leadership.Term(rapid.Uint64().Draw(t, "revoked")), rapid.Uint64().Draw(t, "tag")
 	}
 	bytes := rapid.SliceOfN(rapid.Byte(), 0, 40)
+	if rapid.Bool().Draw(t, "is a request") {
+		id := commitpoint.RequestID{Origin: "n1", Time: hlc.Timestamp(rapid.Uint64Min(1).Draw(t, "time")), Nonce: rapid.Uint64().Draw(t, "nonce")}
+		x.Request = commitpoint.Request{ID: id, Term: leadership.Term(rapid.Uint64Min(1).Draw(t, "term"))}
+		for _, p := range rapid.SliceOfN(rapid.Uint64(), 1, 4).Draw(t, "processes") {
+			x.Request.Processes = x.Request.Processes.With(commitpoint.Process(p))
+		}
+	}
 	for range rapid.IntRange(1, 5).Draw(t, "commands") {
 		x.Commands = append(x.Commands, Command{
 			DB:    rapid.SampledFrom([]uint8{0, 1, 255}).Draw(t, "database"),
@@ -35,6 +47,8 @@ func drawExec(t *rapid.T) *Exec {
 			Class: command.Class(rapid.IntRange(0, int(command.RMW)).Draw(t, "class")),
 			Args:  rapid.SliceOfN(bytes, 1, 4).Draw(t, "args"),
 			Reply: bytes.Draw(t, "reply"),
+
+			HasReceipt: rapid.Bool().Draw(t, "has a receipt"),
 		})
 	}
 	return x
@@ -57,7 +71,7 @@ func TestExecCodec(t *testing.T) {
 		if err != nil || left != 1500*time.Microsecond || got.Proto != x.Proto || got.Quorum != x.Quorum || got.Shared != x.Shared {
 			t.Fatal(left, err, got)
 		}
-		if got.HasTerms != x.HasTerms || got.Revoked != x.Revoked || got.Tag != x.Tag {
+		if got.HasTerms != x.HasTerms || got.Revoked != x.Revoked || got.Tag != x.Tag || !reflect.DeepEqual(got.Request, x.Request) {
 			t.Fatal(got, x)
 		}
 		if len(got.Commands) != len(index) {
@@ -66,6 +80,9 @@ func TestExecCodec(t *testing.T) {
 		for n, i := range index {
 			a, b := &got.Commands[n], &x.Commands[i]
 			if a.Slot != b.Slot || a.DB != b.DB || a.Class != b.Class || len(a.Args) != len(b.Args) {
+				t.Fatal(a, b)
+			}
+			if a.HasReceipt != (b.HasReceipt && !x.Request.IsZero()) { // release 0.14 does not know the flag
 				t.Fatal(a, b)
 			}
 			for j := range a.Args {
@@ -133,6 +150,23 @@ func TestRepliesCodec(t *testing.T) {
 	})
 }
 
+// The refusal of a request has the leader's last revoked term, which the origin needs for the next one.
+func TestRepliesToARequest(t *testing.T) {
+	x := &Exec{Request: commitpoint.Request{Term: 3}, Revoked: 5}
+	want := []outcome{{statusInDoubt, nil}, {statusNoReceipt, nil}, {statusFenced, []byte{5}}}
+	for _, err := range []error{quorum.ErrInDoubt, quorum.ErrNoReceipt, replica.ErrFenced} {
+		x.Commands = append(x.Commands, Command{Class: command.RMW, Err: err})
+	}
+	err := eachReply(AppendReplies(nil, x, MaxReplyBytes), len(want), func(i int, st status, body []byte) {
+		if st != want[i].status || !bytes.Equal(body, want[i].body) {
+			t.Errorf("%v is sent as %d %q", x.Commands[i].Err, st, body)
+		}
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}
+
 // Nodes of every release read the wait for a second site from the same bit of W.
 func TestQuorumOnTheWire(t *testing.T) {
 	x := &Exec{Proto: 2, Quorum: route.Quorum{R: 1, W: 3, TwoSites: true}}
@@ -148,6 +182,9 @@ func FuzzExec(f *testing.F) {
 	}}
 	f.Add(AppendExec(nil, x, []int32{0, 1}, time.Second))
 	f.Add(AppendExec(nil, x, []int32{1}, 0))
+	x.Request = commitpoint.Request{ID: commitpoint.RequestID{Origin: "n1", Time: 5}, Term: 1, Processes: commitpoint.Processes{}.With(7)}
+	x.Commands[0].HasReceipt = true
+	f.Add(AppendExec(nil, x, []int32{0, 1}, time.Second))
 	f.Add([]byte{1, 2, 0, 0, 0, 255, 255, 3})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var x Exec

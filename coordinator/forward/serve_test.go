@@ -110,7 +110,7 @@ func startForwarder(t *testing.T) *Forwarder {
 	r := startReplica(t)
 	log, router := slog.New(slog.DiscardHandler), route.New(route.Options{Self: "n1"}, r, nil, noRing{})
 	fw := New(Options{Logger: log}, router, r)
-	fw.SetLeadership(driver.New(nil, router, r, log))
+	fw.SetLeadership(driver.New(nil, router, r, log), nil)
 	fw.SetExecutor(func(context.Context, quorum.Request, *Exec) {})
 	var running sync.WaitGroup
 	running.Go(func() { fw.Run(t.Context()) })

@@ -24,6 +24,11 @@ func FuzzMessages(f *testing.F) {
 		f.Errorf("%+v is read as %+v", full, got)
 	}
 	f.Add(full.encode())
+	full.Hot.Term = 300
+	if got, ok := DecodeRequest(full.encode()); !ok || !reflect.DeepEqual(got, full) {
+		f.Errorf("%+v is read as %+v", full, got)
+	}
+	f.Add(full.encode())
 	f.Add(new(Response{Replies: [][]byte{[]byte("+OK\r\n")}, SawSecret: true}).Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if r, ok := DecodeRequest(b); ok {

@@ -87,7 +87,7 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		table := NewTable(self)
 		if e := table.Keep("d", wire.TxnID{}, body, 0); e != nil {
-			for id := range e.bundle.all() {
+			for id := range e.bundle.All() {
 				if table.Fence(&Request{ID: id, Delegate: "d", Holders: []Holder{self}}).Verdict != Unknown {
 					t.Errorf("the pending receipt of %+v is not found", id)
 				}
