@@ -2,6 +2,7 @@ package forward
 
 import (
 	"encoding/binary"
+	"errors"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -11,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
@@ -71,6 +73,12 @@ func (d *forwardDriver) settleLost() {
 			d.settle(c)
 		}
 	}
+}
+
+// isMerelyBusy reports whether a call has timed out at a leader that is well, as behind a long script. Settling would end that
+// leader's term, and with it the work that the call has waited for.
+func (d *forwardDriver) isMerelyBusy(c *execCall) bool {
+	return c.Delay == peer.Busy && errors.Is(c.Err, peer.ErrTimeout) && time.Since(c.Sent) >= wire.MaxBusy && d.fw.router.Status(c.Node).Health().IsWell()
 }
 
 // outcome is that of a command, as a receipt has it.

@@ -261,7 +261,12 @@ func (r *replication) awaitHold(isOver func() bool) {
 	}
 }
 
-func (r *replication) drop() { r.q.leadership.Step(leadership.Drop{Term: r.term}) }
+// drop revokes this node's terms. All writes that may have built on this one are doomed when it returns, also if another goroutine
+// has only just revoked them.
+func (r *replication) drop() {
+	r.q.leadership.Step(leadership.Drop{Term: r.term})
+	r.q.DoomPending(r.q.leadership.Terms().Revoked(r.q.router.Self()))
+}
 
 // endHold lets the members forget the copies, or has them spread those if they lack their quorum (rule 6).
 func (r *replication) endHold(hasQuorum bool) {
