@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"math/bits"
+	"slices"
 
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/changefeed"
@@ -24,6 +25,20 @@ type Feed interface {
 // mayBeCached reports whether a client may cache what this node reads. Such a read takes no lease, which would miss a
 // write that a majority has, and that is announced, but not yet acknowledged.
 func (q *Quorums) mayBeCached() bool { return q.opts.Feed != nil && q.opts.Feed.HasSubscribers() }
+
+// IsNeededToAnnounce reports whether the feed can announce a write to a slot only once this node has stored it.
+func (q *Quorums) IsNeededToAnnounce(slot uint16) bool {
+	if !q.mayBeCached() {
+		return false
+	}
+	owners, others := q.router.Ring().Lookup(slot).Owners, 0
+	for _, owner := range owners {
+		if owner != q.router.Self() && isWell(q.router.Status(owner)) {
+			others++
+		}
+	}
+	return others < changefeed.Majority(len(owners)) && slices.Contains(owners, q.router.Self())
+}
 
 // reportSloppyRead tells the feed if a group has met its quorum with fewer owners than
 // reportWeakRead has assumed, or without the local replica.

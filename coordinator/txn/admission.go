@@ -45,6 +45,15 @@ func (t *twoPhase) admission(cells []wire.KeyedCell) *quorum.Admission {
 	return a
 }
 
+// leaderAwaitsOwnCopy reports whether another leader would acknowledge the writes only after this node has stored them, because it
+// waits for the invalidation of client-side caches. Its acknowledgement then cannot be their admission.
+func (t *twoPhase) leaderAwaitsOwnCopy(cells []wire.KeyedCell) bool {
+	return t.m.Leadership.HoldsWritesIn(t.term) && slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool {
+		l := t.leaderOf[kc.Key.Slot]
+		return l != nil && l.node != "" && t.m.quorums.IsNeededToAnnounce(kc.Key.Slot)
+	})
+}
+
 // fitsOneCopy reports whether the writes reach each other node in one message, and one batch of its replica.
 func (t *twoPhase) fitsOneCopy(cells []wire.KeyedCell) bool {
 	first := cells[0].Key.Slot
