@@ -99,8 +99,13 @@ func TestFailingNodeIsNoCutLink(t *testing.T) {
 }
 
 // INFO, which has the values of the metrics, shows a relay beside a cut link, and a takeover beside a frozen node.
-func TestLeadershipMetrics(t *testing.T) {
-	unjoined := func(cfg *config.Config) { cfg.PipelineOrder = config.OrderSlot } // a joined SET is never unordered
+func TestLeadershipMetrics(t *testing.T) { inBothProtocols(t, testLeadershipMetrics) }
+
+func testLeadershipMetrics(t *testing.T, p protocol) {
+	unjoined := func(cfg *config.Config) {
+		p.configure(cfg)
+		cfg.PipelineOrder = config.OrderSlot // a joined SET is never unordered
+	}
 	inSite(t, 3, unjoined, func(s *siteRun) {
 		fields := []string{"leader_takeovers", "revoked_terms", "unordered_commands", "relayed_links"}
 		read := func() []int {
@@ -137,7 +142,11 @@ func TestLeadershipMetrics(t *testing.T) {
 		}
 		s.Net.Heal()
 		s.awaitNoFindings("eu1")
-		wantGrowth("freeze eu2", "leader_takeovers", "revoked_terms", "unordered_commands")
+		growing := []string{"leader_takeovers", "revoked_terms"}
+		if p == storesFirst { // a SET does not wait for the takeover
+			growing = append(growing, "unordered_commands")
+		}
+		wantGrowth("freeze eu2", growing...)
 		s.Net.Thaw("eu2")
 	})
 }

@@ -20,7 +20,8 @@ func besideCutLink(t *testing.T, test func(*siteRun)) {
 	})
 }
 
-// A large value reaches the third node once, and the far end in two hops. So does the reply that returns it there.
+// A large value reaches the third node once, and the far end in two hops. So does the receipt of a reply that returns it
+// there, and the reply itself takes two hops.
 func TestLargeValueBesideCutLink(t *testing.T) {
 	besideCutLink(t, func(s *siteRun) {
 		key, value := s.ledBy("eu1", 1)[0], strings.Repeat("v", largeKeyBytes)
@@ -34,7 +35,7 @@ func TestLargeValueBesideCutLink(t *testing.T) {
 		}
 		const client, copies, relayedReply = 1, 3, 2
 		wantHops("eu1", "RPUSH "+key+" "+value, "(integer) 1", client+copies)
-		wantHops("eu2", "LPOP "+key, "v", relayedReply+client)
+		wantHops("eu2", "LPOP "+key, "v", copies+relayedReply+client)
 	})
 }
 

@@ -73,24 +73,27 @@ func TestHiccups(t *testing.T) {
 	}
 }
 
-// A leader that returns answers no update that its successor may have missed. Only such an update is uncertain.
-func TestBypassedLeaderGivesNoNumberTwice(t *testing.T) {
+// A leader that returns answers no update that its successor may have missed. Only such an update is uncertain, and
+// none if the leader holds its writes.
+func TestBypassedLeaderGivesNoNumberTwice(t *testing.T) { inBothProtocols(t, testBypassedLeaderGivesNoNumberTwice) }
+
+func testBypassedLeaderGivesNoNumberTwice(t *testing.T, p protocol) {
 	const minOutages, maxOutages, keys = 3, 40, 40
 	for _, nodes := range []int{3, 5} {
-		inSite(t, nodes, nil, func(s *siteRun) {
+		inSite(t, nodes, p.configure, func(s *siteRun) {
 			var given sync.Map
 			var uncertain atomic.Int32
 			increment := func(node, key string, meetsOutage bool) {
 				client := s.newClient(node)
 				defer client.Close()
 				reply := FormatReply(client.Do("INCR", key))
-				if meetsOutage && strings.Contains(reply, "UNCERTAIN") {
+				if p == storesFirst && meetsOutage && strings.Contains(reply, "UNCERTAIN") {
 					uncertain.Add(1)
 				} else if _, twice := given.LoadOrStore(key+reply, true); twice || !strings.HasPrefix(reply, "(integer)") {
 					t.Errorf("INCR %s at %s: %s, given before: %v", key, node, reply, twice)
 				}
 			}
-			for outages := 0; outages < minOutages || uncertain.Load() == 0; outages++ {
+			for outages := 0; outages < minOutages || p == storesFirst && uncertain.Load() == 0; outages++ {
 				if outages == maxOutages {
 					t.Error("no outage has met an update between its write and its copies")
 					return

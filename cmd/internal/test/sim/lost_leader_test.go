@@ -10,9 +10,12 @@ import (
 )
 
 // One-slot transactions that have reached no other node are whole or absent after their leader has lost
-// its disk, although later writes and repairs have used one of their keys (invariant: atomic commit).
-func TestLostDiskTearsNoTransaction(t *testing.T) {
-	settledCluster(t, 3, 3, func(t *testing.T, c *Cluster, rng *rand.Rand) {
+// its disk, although later writes and repairs have used one of their keys (invariant: atomic commit). They are all
+// absent if the leader has held them.
+func TestLostDiskTearsNoTransaction(t *testing.T) { inBothProtocols(t, testLostDiskTearsNoTransaction) }
+
+func testLostDiskTearsNoTransaction(t *testing.T, p protocol) {
+	settledClusterOf(t, p, 3, 3, func(t *testing.T, c *Cluster, rng *rand.Rand) {
 		const slots = 30
 		r := newRoamer(t, c, 0, rng)
 		defer r.close()
@@ -66,8 +69,8 @@ func TestLostDiskTearsNoTransaction(t *testing.T) {
 				t.Errorf("slot %d has %s", slot, both)
 			}
 		}
-		if whole == 0 {
-			t.Error("no transaction has taken effect: the test shows nothing")
+		if want := p == storesFirst; (whole > 0) != want {
+			t.Errorf("%d transactions have taken effect; want some: %v", whole, want)
 		}
 	})
 }
@@ -75,7 +78,7 @@ func TestLostDiskTearsNoTransaction(t *testing.T) {
 // A second fault does tear a transaction that only its leader has stored. The leader restarts, passes one key on by read
 // repair, and loses its disk before anti-entropy has copied the other key.
 func TestSecondFaultTearsATransaction(t *testing.T) {
-	inCluster(t, threeNodes, func(c *Cluster, ask func(string, ...string) (any, error)) {
+	inClusterWith(t, storesFirst.options(1), threeNodes, func(c *Cluster, ask func(string, ...string) (any, error)) {
 		succeed(t, c.AwaitSettled())
 		tag := "{0}"
 		for i := 1; ; i++ { // until n1 leads the slot, and so mints the dot of a SET NX
@@ -103,5 +106,24 @@ func TestSecondFaultTearsATransaction(t *testing.T) {
 		if both := FormatReply(ask("n2", "MGET", tag+"a", tag+"b")); both != "[x (nil)]" {
 			t.Errorf("the keys are %s: if a second fault tears no transaction, the table of guarantees can say so", both)
 		}
+	})
+}
+
+// A leader that holds its writes has stored nothing that a second fault could tear. Its own client waits no longer than the manual says.
+func TestCutOffLeaderStoresNoTransaction(t *testing.T) {
+	const longestWait = 6 * time.Second
+	inSite(t, 3, nil, func(s *siteRun) {
+		succeed(t, s.AwaitSettled())
+		tag := s.ledBy("eu1", 1)[0]
+		s.want("eu1", "INCR "+tag, "(integer) 1")
+		s.mustFault(t, "cut eu1|eu2 eu3")
+		began := time.Now()
+		s.want("eu1", fmt.Sprintf("MSET %sa x %[1]sb x", tag), "-UNCERTAIN")
+		if took := time.Since(began); took > longestWait {
+			t.Errorf("the reply has taken %v", took)
+		}
+		s.mustFault(t, "crash eu1", "heal", "start eu1")
+		succeed(t, s.AwaitSettled())
+		s.want("eu2", fmt.Sprintf("MGET %sa %[1]sb", tag), "[(nil) (nil)]")
 	})
 }
