@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/commitpoint"
 	"github.com/dynaring/dynaring/coordinator/leadership"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/codec"
@@ -288,9 +289,11 @@ type admissions struct {
 	isComplete bool              // no other copy is admitted, or ever will be
 }
 
-// settleOwn is rule 11 for a request of this node.
+// settleOwn is rule 11 for a request of this node. Its client waits as long as for a forwarded one, unless that leaves the members
+// no time to spread their tails, as after a pause.
 func (r *replication) settleOwn() admissions {
-	f := r.q.Settle(Doubt{Leader: r.q.router.Self(), Request: r.hold.request, Nodes: r.hold.named}, time.Now().Add(wire.MaxBusy))
+	until := route.Later(r.began.Add(wire.MaxForwarded), time.Now().Add(maxSpread))
+	f := r.q.Settle(Doubt{Leader: r.q.router.Self(), Request: r.hold.request, Nodes: r.hold.named}, until)
 	a := admissions{isComplete: f.IsComplete}
 	for d := codec.Read(f.Outcomes); len(d.Rest) > 0 && !d.Bad; {
 		a.copies = append(a.copies, commitpoint.Seq(d.Uint()))

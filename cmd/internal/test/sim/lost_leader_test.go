@@ -111,7 +111,7 @@ func TestSecondFaultTearsATransaction(t *testing.T) {
 
 // A leader that holds its writes has stored nothing that a second fault could tear. Its own client waits no longer than the manual says.
 func TestCutOffLeaderStoresNoTransaction(t *testing.T) {
-	const longestWait = 6 * time.Second
+	const longestWait = 6*time.Second + 100*time.Millisecond // the node polls
 	inSite(t, 3, nil, func(s *siteRun) {
 		succeed(t, s.AwaitSettled())
 		tag := s.ledBy("eu1", 1)[0]
