@@ -3,9 +3,11 @@ package coordinator
 import (
 	"context"
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/coordinator/txn/receipt"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -116,6 +118,26 @@ func (r *termRig) wantFinding(d *txn.Delegated, verdict receipt.Verdict, outcome
 	if found := r.third.AskHolders(context.Background(), &d.Request); found.Verdict != verdict || string(found.Outcome) != outcome {
 		r.t.Errorf("the origin finds %v %q, want %v %q", found.Verdict, found.Outcome, verdict, outcome)
 	}
+}
+
+// The origin of a delegated script names the first term of the leader that it has not revoked, once leaders hold their writes.
+func TestDelegatedRequestHasATerm(t *testing.T) {
+	t.Parallel()
+	inBothProtocols(t, func(t *testing.T, opts Options) {
+		withTermsAnd(t, 3, opts, func(r *termRig) {
+			slots := []uint16{key(ticket).Slot, key(stub).Slot}
+			var scripts sync.WaitGroup
+			for range 8 { // they heat the slot
+				scripts.Go(func() { r.transact(r.third, txn.Options{Workspace: true, Slots: slots, MergeBytes: 1}, "incr "+stub) })
+			}
+			scripts.Wait()
+			d := r.third.NewDelegated(slots, route.Quorum{})
+			if d == nil {
+				t.Fatal("the slot is not hot")
+			}
+			r.want("the request", fmt.Sprint(d.Term), r.byProtocol(fmt.Sprint(r.leader.Leadership.Term()), "0"))
+		})
+	})
 }
 
 // The receipt of a delegated script is in its copy if its request has a term, and else in a record.

@@ -157,6 +157,9 @@ func bubbleOne(t *testing.T, n int, test func(r *rig)) {
 
 // withRig runs a test on r. The caller has set those fields of r that are not as usual.
 func withRig(t rapid.TB, n int, opts Options, r *rig, test func(r *rig)) {
+	if r.previousRelease {
+		opts.IsUpgraded = storeFirst.IsUpgraded
+	}
 	r.t, r.nodes, r.clock = t, map[string]*node{}, hlc.NewClock(nil)
 	r.down, r.cuts, r.calls = map[string]bool{}, map[[2]string]bool{}, map[uint8]int{}
 	for i := range n {

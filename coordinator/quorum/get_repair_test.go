@@ -133,12 +133,12 @@ func (p *recordingPeers) Call(_ string, _ peer.Class, _ uint8, body []byte, _ ti
 	done(peer.Reply{Err: err})
 }
 
-// startQuorums runs the Quorums of a node without a ring until the test ends.
+// startQuorums runs the read repair of a node without a ring until the test ends.
 func startQuorums(t *testing.T, peers route.Peers) *Quorums {
 	r := startReplica(t)
 	q := New(Options{Logger: slog.New(slog.DiscardHandler)}, route.New(route.Options{Self: "n1"}, r, peers, nil), r)
 	var running sync.WaitGroup
-	running.Go(func() { q.Run(t.Context()) })
+	running.Go(func() { q.runRepairs(t.Context()) })
 	t.Cleanup(running.Wait)
 	return q
 }
