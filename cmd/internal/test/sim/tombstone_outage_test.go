@@ -14,15 +14,18 @@ import (
 // forgetStarts is a pause in which the audits clear the slots that have escaped as a cluster formed.
 const forgetStarts = "60s"
 
+// recordAtX leaves a commit record at X, which coordinates the script.
+const recordAtX = "X: EVAL redis.call('MSET',KEYS[1],'v',KEYS[2],'v') 2 k {k}2"
+
 // Each of outageScripts leaves a copy of the key k at X, which like Y does not own it, and takes X down. Lines are
 // faults, pauses, or commands with their node. A, B and C are the owners.
 var outageScripts = map[string][]string{
 	"hint":            {"cut B C Y|A X", "2s", "A: SET k v", "crash X", "heal"},
 	"old hint":        {"cut B C Y|A X", "2s", "A: SET k v", "heal", "cut B C|X", "70s", "crash X", "heal"},
 	"hint of a stray": {"cut A B C|X Y", "60s", "Y: SET k v", "crash X", "heal"},
-	"commit record":   {"X: MSET k v {k}2 v", "crash X"},
-	"restarts":        {"X: MSET k v {k}2 v", "crash X", "10s", "stop A", "stop B", "stop C", "start A", "start B", "start C"},
-	"crashes":         {"stop A", "stop B", "stop C", "start A", "start B", "start C", "10s", "X: MSET k v {k}2 v", "crash X", "10s", "crash A", "crash B", "crash C", "start A", "start B", "start C"},
+	"commit record":   {recordAtX, "crash X"},
+	"restarts":        {recordAtX, "crash X", "10s", "stop A", "stop B", "stop C", "start A", "start B", "start C"},
+	"crashes":         {"stop A", "stop B", "stop C", "start A", "start B", "start C", "10s", recordAtX, "crash X", "10s", "crash A", "crash B", "crash C", "start A", "start B", "start C"},
 }
 
 // A member that is down holds up the tombstones of the keys that it may have (invariant: no resurrection),
