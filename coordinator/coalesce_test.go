@@ -242,7 +242,11 @@ func TestForwardedQuorumDelaysOnlyItself(t *testing.T) {
 		}
 		r.send(ctx, n, proto.RESP2, "SET {t} v") // acquires the leadership
 		frozen := p.Owners[(slices.Index(p.Owners, to)+1)%len(p.Owners)]
-		r.setFate(func(from, to string, _ uint8) fate { return fate{loseRequest: from == frozen || to == frozen} })
+		delay := roundTrip / 2
+		r.setFate(func(from, to string, _ uint8) fate {
+			delay++ // the copies keep their order, as on a connection: a member refuses one that has overtaken another
+			return fate{delay: delay, loseRequest: from == frozen || to == frozen}
+		})
 		together(func(i int) {
 			if i%2 == 0 {
 				r.send(ctx, n, proto.RESP2, fmt.Sprintf("DPUT {t}%d v W 3", i))

@@ -207,11 +207,7 @@ func TestScriptOnAKeyThatKeepsChanging(t *testing.T) {
 			runs := r.script(second, func(call caller) {
 				call("GET k")
 				writes++
-				if value := fmt.Sprint("v", writes); third.Leadership.HoldsWrites() {
-					third.write(put("k", value)) // a SET would wait for the script's lock, and end it when it is settled
-				} else {
-					do(third, "SET k "+value)
-				}
+				do(third, fmt.Sprint("SET k ", "v", writes))
 				time.Sleep(10 * time.Millisecond)
 				call("INCR runs")
 			})
