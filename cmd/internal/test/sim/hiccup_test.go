@@ -75,7 +75,9 @@ func TestHiccups(t *testing.T) {
 
 // A leader that returns answers no update that its successor may have missed. Only such an update is uncertain, and
 // none if the leader holds its writes.
-func TestBypassedLeaderGivesNoNumberTwice(t *testing.T) { inBothProtocols(t, testBypassedLeaderGivesNoNumberTwice) }
+func TestBypassedLeaderGivesNoNumberTwice(t *testing.T) {
+	inBothProtocols(t, testBypassedLeaderGivesNoNumberTwice)
+}
 
 func testBypassedLeaderGivesNoNumberTwice(t *testing.T, p protocol) {
 	const minOutages, maxOutages, keys = 3, 40, 40
