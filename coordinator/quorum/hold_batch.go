@@ -45,11 +45,15 @@ const (
 	dropped
 )
 
-// chooseHold has the batch held if it has a term, and some write needs a second node.
+// isToBeHeld reports whether the batch has a term, and some write needs a second node.
+func (b *batch) isToBeHeld() bool {
+	needsPeer := func(op operation) bool { return b.groupOf(op.key).tally.need > 1 }
+	return b.q.leadership.HoldsWritesIn(b.term) && slices.ContainsFunc(b.live, needsPeer)
+}
+
+// chooseHold has such a batch held, for its origin's request or for one of this node.
 func (b *batch) chooseHold() {
-	needsPeer := slices.ContainsFunc(b.live, func(op operation) bool { return b.groupOf(op.key).tally.need > 1 })
-	isHeld := needsPeer && b.q.leadership.HoldsWritesIn(b.term)
-	request := &b.req.Receipts.Request
+	isHeld, request := b.isToBeHeld(), &b.req.Receipts.Request
 	hasReceipts := !request.IsZero() && slices.ContainsFunc(b.live, func(op operation) bool { return op.HasReceipt && op.Mode != ReadOnly })
 	switch {
 	case hasReceipts && !(isHeld && b.mayBeAdmitted(request)):

@@ -25,7 +25,7 @@ const (
 // trackConfirmation has the replica note a transaction's batch as unconfirmed. A single write is
 // atomic by itself.
 func trackConfirmation(b *batch) {
-	if len(b.live) > 1 && !b.q.leadership.HoldsWritesIn(b.term) {
+	if len(b.live) > 1 && !b.isToBeHeld() {
 		t := new(unconfirmed.Txn)
 		b.updates.Unconfirmed, b.onProgress = t, func() { updateConfirmation(&b.replication, t) }
 	}
