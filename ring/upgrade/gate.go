@@ -68,13 +68,15 @@ func (g *Gate) Require(version peer.Version) {
 	}
 }
 
-// Use is Upgraded for a version that this node cannot do without once it has used it. It then requires that version.
-func (g *Gate) Use(version peer.Version) bool {
-	if !g.Upgraded(version) {
-		return false
+// Follow returns Upgraded for a version that changes how the nodes work together. Once true, it turns false only for a member that is
+// known to be older, and not for one that has only just joined.
+func (g *Gate) Follow(version peer.Version) func() bool {
+	var wasUpgraded atomic.Bool
+	return func() bool {
+		isUpgraded := g.Upgraded(version) || wasUpgraded.Load() && !g.IsHeld(version)
+		wasUpgraded.Store(isUpgraded)
+		return isUpgraded
 	}
-	g.Require(version)
-	return true
 }
 
 // Raised returns a channel that receives a value when RequiredVersion has risen.

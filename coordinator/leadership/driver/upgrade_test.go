@@ -25,8 +25,8 @@ func TestUpgradeEndsTheTermOfALeader(t *testing.T) {
 			t.Fatalf("it leads in term %d after %d, and holds writes from %d on", next, old, a.holdsFrom.Load())
 		}
 		a.isUpgraded.Store(false)
-		if a.CheckUpgrade(); !a.HoldsWrites() {
-			t.Error("the change is not for good")
+		if a.CheckUpgrade(); a.HoldsWrites() || a.HoldsWritesIn(old+1) || a.Term() != old+2 {
+			t.Errorf("beside an older member, it holds writes from %d on, in term %d", a.holdsFrom.Load(), a.Term())
 		}
 	})
 }

@@ -94,6 +94,7 @@ func (n *Node) refresh() {
 // PeerConnected reports a new connection to a peer. A node that is just joining has led no slot, so it holds up no write
 // here (invariant: planned changes).
 func (n *Node) PeerConnected(node string) {
+	n.CheckUpgrade()
 	_, met := n.seen.met.LoadOrStore(node, true)
 	if r := n.router.Ring(); met || r == nil || r.Owned()[node] > 0 {
 		n.Step(leadership.Connected{})
