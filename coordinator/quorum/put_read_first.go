@@ -61,7 +61,7 @@ func (b *batch) planReads() {
 			read.fields = nil
 		}
 		probes := op.HasShortTTL && op.Ordered && b.claims.areQuiet() // so that a pause comes before the TTL begins
-		if !op.NeedsLeader() && !(b.groupOf(op.key).owner && (op.Read == TryRead || probes || q.isBehind(op.Write))) {
+		if !op.NeedsLeader() && !(b.mayTryRead(op) && (op.Read == TryRead || probes || q.isBehind(op.Write))) {
 			continue
 		}
 		read.needsPeers = read.needsPeers || probes || !b.mayUseLease(op)
@@ -71,6 +71,12 @@ func (b *batch) planReads() {
 			read.r, read.strict = max(read.r, q.strictQuorum(&b.view, p)), true
 		}
 	}
+}
+
+// mayTryRead reports whether a read before a blind write can find what the owners have. A fallback coordinator may reach them,
+// although the write's origin does not.
+func (b *batch) mayTryRead(op operation) bool {
+	return b.groupOf(op.key).owner || b.term != 0 && b.q.router.HasOwnerThatStores(&b.view, b.view.Ring.Lookup(op.Update.Key.Slot))
 }
 
 // mayUseLease reports whether an operation needs no more than the acknowledged writes, and runs at the slot's leader. A client's
