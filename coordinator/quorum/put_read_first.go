@@ -73,10 +73,10 @@ func (b *batch) planReads() {
 	}
 }
 
-// mayTryRead reports whether a read before a blind write can find what the owners have. A fallback coordinator may reach them,
-// although the write's origin does not.
+// mayTryRead reports whether a blind write's key can be read first. A fallback that leads the slot reads it as for an update: the
+// owners may be well, although the write's origin does not reach them.
 func (b *batch) mayTryRead(op operation) bool {
-	return b.groupOf(op.key).owner || b.term != 0 && b.q.router.HasOwnerThatStores(&b.view, b.view.Ring.Lookup(op.Update.Key.Slot))
+	return b.groupOf(op.key).owner || b.q.leadership.HoldsWritesIn(b.term)
 }
 
 // mayUseLease reports whether an operation needs no more than the acknowledged writes, and runs at the slot's leader. A client's

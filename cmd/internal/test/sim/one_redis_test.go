@@ -78,6 +78,13 @@ func TestOneRedisBesideOneFault(t *testing.T) {
 	}
 }
 
+// A node that comes back may reach only fallbacks at first. In this run, one of them leads its MSET of a counter.
+func TestFallbackLeaderResetsACounter(t *testing.T) {
+	testenv.Medium(t)
+	isolation := slices.IndexFunc(oneRedisFaults, func(f exclusionFault) bool { return f.name == "isolate-3" })
+	oneRedisRow{oneRedisFaults[isolation], "leader", 5}.test(t, 2)
+}
+
 func (r oneRedisRow) test(t *testing.T, seed uint64) {
 	order := &orderRun{strict: true, histories: map[string][]*linearize.History{}}
 	order.selectMixes(t, linearize.FaultMixes())
