@@ -138,19 +138,21 @@ func TestLeasedReadsKeepTheirOrder(t *testing.T) {
 	set := "{" + ticket + "}set"
 	request := func(name string) command.Request { return command.Request{Args: [][]byte{[]byte(name), []byte(set)}} }
 	reads := append(slices.Repeat([]command.Request{request("smembers")}, 100), request("scard"))
-	withTerms(t, 5, func(r *termRig) {
-		p := Pipeline{Cluster: r.nonOwner().Coordinator, Env: r.env(r.nonOwner(), table), Proto: proto.RESP2}
-		for i := range 100 {
-			var writer sync.WaitGroup
-			writer.Go(func() { r.do(r.leader, fmt.Sprint("SADD ", set, " ", i)) })
-			replies, err := p.Ask(context.Background(), reads...)
-			if writer.Wait(); err != nil {
-				r.t.Fatal(err)
+	inBothProtocols(t, func(t *testing.T, opts Options) {
+		withTermsAnd(t, 5, opts, func(r *termRig) {
+			p := Pipeline{Cluster: r.nonOwner().Coordinator, Env: r.env(r.nonOwner(), table), Proto: proto.RESP2}
+			for i := range 100 {
+				var writer sync.WaitGroup
+				writer.Go(func() { r.do(r.leader, fmt.Sprint("SADD ", set, " ", i)) })
+				replies, err := p.Ask(context.Background(), reads...)
+				if writer.Wait(); err != nil {
+					r.t.Fatal(err)
+				}
+				if members, count := lengthIn(r, replies[len(reads)-2]), lengthIn(r, replies[len(reads)-1]); count < members {
+					r.t.Fatalf("a set that only grows has %d members, and then %d", members, count)
+				}
 			}
-			if members, count := lengthIn(r, replies[len(reads)-2]), lengthIn(r, replies[len(reads)-1]); count < members {
-				r.t.Fatalf("a set that only grows has %d members, and then %d", members, count)
-			}
-		}
+		})
 	})
 }
 

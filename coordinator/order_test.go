@@ -153,6 +153,23 @@ func TestReadOfAHeldWrite(t *testing.T) {
 	})
 }
 
+// Both followers show the leader a write that it still holds. Its read waits until it has stored that write.
+func TestLeaderShowsOnlyWhatItHasStored(t *testing.T) {
+	ordered(t, func(r *rig, do func(*node, string) string, leader, _, _ *node) {
+		r.fateOf(leader, fate{delay: 50 * time.Millisecond}, peer.KindApply)
+		var setter sync.WaitGroup
+		defer setter.Wait()
+		setter.Go(func() { do(leader, "SET k new") })
+		time.Sleep(60 * time.Millisecond) // the copies have arrived, and their answers have not
+		if stored := text(leader.holds("k")); stored != "0" {
+			t.Fatalf("the leader has stored %q", stored)
+		}
+		if seen, stored := do(leader, "GET k"), text(leader.holds("k")); seen == "new" && stored != "new" {
+			t.Errorf("the leader shows %q, and has stored %q", seen, stored)
+		}
+	})
+}
+
 func TestReadWaitsForCommit(t *testing.T) {
 	ordered(t, func(r *rig, do func(*node, string) string, leader, second, third *node) {
 		var reader sync.WaitGroup

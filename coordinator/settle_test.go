@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn/receipt"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version/vclock"
@@ -126,6 +127,44 @@ func TestLostAnswerIsSettled(t *testing.T) {
 	})
 }
 
+// A member revokes a request's term before it says that it has no receipt, or it could admit a copy afterwards.
+func TestSettlingRevokesTheTermAtTheMembers(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		d := r.delegated()
+		r.wantFinding(d, receipt.Fenced, "")
+		if revoked := r.second.Leadership.Terms().Revoked(r.leader.name); uint64(revoked) < d.Term {
+			t.Errorf("the member has revoked term %d, want %d", revoked, d.Term)
+		}
+	})
+}
+
+// An origin settles a request while its healthy leader has another write on its way. That write is admitted (rule 9).
+func TestSettlingDropsNoPendingWrite(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		r.fateOf(r.leader, fate{delay: 60 * time.Millisecond}, peer.KindApply)
+		reply := r.begin((*termRig).draw, r.leader)
+		r.wantFinding(r.delegated(), receipt.Fenced, "")
+		r.setFate(nil)
+		r.want("the leader's client", <-reply, ":2")
+		r.want("the leader's drops", fmt.Sprint(r.leader.Stats().Dropped), "0")
+	})
+}
+
+// A copy that overtakes an earlier one of its slot is admitted only after that (rule 5).
+func TestCopiesOfASlotAreAdmittedInOrder(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 3, func(r *termRig) {
+		r.fateOf(r.leader, fate{delay: 80 * time.Millisecond}, peer.KindApply)
+		first := r.begin((*termRig).draw, r.leader)
+		r.setFate(nil)
+		second := r.begin(func(r *termRig, n *node) string { return r.do(n, "INCR "+stub) }, r.leader)
+		r.want("the followers", text(r.second.holds(stub))+" "+text(r.third.holds(stub)), "(none) (none)")
+		r.want("the clients", <-first+" "+<-second, ":2 :1")
+	})
+}
+
 // A leader that wakes does not run a request which its origin has repeated elsewhere, although it leads again.
 func TestWokenLeaderRefusesSettledRequest(t *testing.T) {
 	t.Parallel()
@@ -166,6 +205,17 @@ func TestReceiptHasTheReadsOfItsFrame(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The same holds for a read of another key in the slot, which runs in a wave before the write.
+func TestReceiptHasTheReadsOfEarlierWaves(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 5, func(r *termRig) {
+		client := func() string {
+			return r.pipeline(r.nonOwner(), "LRANGE {t}list 0 -1", "INCR "+ticket, "RPUSH {t}list a")
+		}
+		r.want("the client", r.whileLeaderCrashes(copiesArrive, client), "*0, :2, :1")
+	})
 }
 
 // A read that is too large for a receipt fails rather than show the write that follows it. That write has its reply.
@@ -226,7 +276,11 @@ func TestRequestThatCannotHaveAReceipt(t *testing.T) {
 func TestRestartedMemberLeavesRequestUncertain(t *testing.T) {
 	t.Parallel()
 	withTerms(t, 3, func(r *termRig) {
-		time.AfterFunc(3*roundTrip, func() { r.third.SetProcess(r.third.name, 2) })
+		time.AfterFunc(3*roundTrip, func() {
+			for _, n := range r.nodes { // so that a second run could be admitted
+				n.SetProcess(r.third.name, 2)
+			}
+		})
 		r.want("the client", r.whileLeaderCrashes(oneCopyArrives, func() string { return codeOf(r.draw(r.second)) }), "UNCERTAIN")
 		r.wantAtAllOwners(ticket, "2")
 	})

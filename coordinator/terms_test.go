@@ -176,10 +176,12 @@ func TestLateCopies(t *testing.T) {
 // Rule 5: a leader that hears of its revocation by its read writes nothing, so its client is served.
 func TestReadEndsARevokedTerm(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
-		r.idle()
-		r.whileAbsent(r.leader, func() { r.want("the successor's client", r.draw(r.second), ":2") })
-		r.want("the old leader's client", r.draw(r.leader), ":3")
+	inBothProtocols(t, func(t *testing.T, opts Options) {
+		withTermsAnd(t, 3, opts, func(r *termRig) {
+			r.idle()
+			r.whileAbsent(r.leader, func() { r.want("the successor's client", r.draw(r.second), ":2") })
+			r.want("the old leader's client", r.draw(r.leader), ":3")
+		})
 	})
 }
 
