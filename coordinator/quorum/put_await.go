@@ -39,7 +39,7 @@ func (r *replication) awaitQuorumsOr(ctx context.Context, isOver func() bool, re
 		r.overdue = late && !decided
 		first := len(r.calls)
 		switch {
-		case late || r.firstHedge == 0:
+		case late || r.firstHedge == 0 || r.stage == refused:
 		case decided:
 			next = r.hedge(now, next)
 		default:

@@ -81,8 +81,17 @@ func TestOneRedisBesideOneFault(t *testing.T) {
 // A node that comes back may reach only fallbacks at first. In this run, one of them leads its MSET of a counter.
 func TestFallbackLeaderResetsACounter(t *testing.T) {
 	testenv.Medium(t)
-	isolation := slices.IndexFunc(oneRedisFaults, func(f exclusionFault) bool { return f.name == "isolate-3" })
-	oneRedisRow{oneRedisFaults[isolation], "leader", 5}.test(t, 2)
+	oneRedisRow{oneRedisFault("isolate-3"), "leader", 5}.test(t, 2)
+}
+
+// In this run, a node that reaches no owner refuses a batch that it has queued. The slots must pass to the others at once.
+func TestRefusedBatchKeepsNoSlots(t *testing.T) {
+	testenv.Medium(t)
+	oneRedisRow{oneRedisFault("owners"), "follower", 5}.test(t, 2)
+}
+
+func oneRedisFault(name string) exclusionFault {
+	return oneRedisFaults[slices.IndexFunc(oneRedisFaults, func(f exclusionFault) bool { return f.name == name })]
 }
 
 func (r oneRedisRow) test(t *testing.T, seed uint64) {
