@@ -48,7 +48,7 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 	if d == nil {
 		return
 	}
-	d.bypass = req.Bypass
+	d.bypass, d.isLed = req.Bypass, req.isLed
 	d.widenSnapshots()
 	d.run(ctx, q.router.Bounds(ctx, req.Limits, now)) // ask R replicas, and merge their answers (get_resolve.go)
 	d.awaitRepairs(ctx)                               // finish the read repair that an answer depends on

@@ -29,6 +29,7 @@ type readDriver struct {
 	term        leadership.Term // if it is not 0, the write is an update, so fallbacks count only as in leader_fence.go
 	sentAt      hlc.Timestamp   // before the first request of that update
 	bypass      bool            // as in [Request]
+	isLed       bool            // likewise; fallbacks then count only as for an update
 	onlyQuorum  bool            // no group seeks hints
 	items       []readItem
 	groups      []readGroup
@@ -113,7 +114,7 @@ func (d *readDriver) Reset() {
 		clear(c.got)
 		c.got, c.Body, c.Err = c.got[:0], route.KeepSmall(c.Body), nil
 	}
-	d.hasSnapshots, d.hasMonotonic, d.onlyQuorum, d.term = false, false, false, 0
+	d.hasSnapshots, d.hasMonotonic, d.onlyQuorum, d.isLed, d.term = false, false, false, false, 0
 	clear(d.items)
 	clear(d.asks)
 	clear(d.answers)
@@ -239,7 +240,7 @@ func (d *readDriver) pollGroups(ctx context.Context, began time.Time) {
 	for g := d.first; g < len(d.groups); g++ {
 		switch group := &d.groups[g]; {
 		case len(group.items) == 0 || group.rerouted:
-		case d.term != 0 && !d.q.mayReplace(d.replacedOwners(group)):
+		case (d.term != 0 || d.isLed) && !d.q.mayReplace(d.replacedOwners(group)):
 			d.retryWithOwners(group)
 		default:
 			d.resolveGroup(group)

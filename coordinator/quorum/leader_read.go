@@ -62,6 +62,7 @@ func (l *Leader) findLeaders(req *Request, reads []Read) {
 		if !r.Ordered {
 			continue
 		}
+		req.isLed = l.q.leadership.HoldsWrites()
 		p := v.Ring.Lookup(r.Key.Slot)
 		here := slices.Contains(p.Owners, rt.Self())
 		if !here || !req.Limits.Forwarded() && !r.InSnapshot { // else the origin has chosen this node

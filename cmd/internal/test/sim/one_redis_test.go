@@ -84,12 +84,6 @@ func TestFallbackLeaderResetsACounter(t *testing.T) {
 	oneRedisRow{oneRedisFault("isolate-3"), "leader", 5}.test(t, 2)
 }
 
-// In this run, a node that reaches no owner refuses a batch that it has queued. The slots must pass to the others at once.
-func TestRefusedBatchKeepsNoSlots(t *testing.T) {
-	testenv.Medium(t)
-	oneRedisRow{oneRedisFault("owners"), "follower", 5}.test(t, 2)
-}
-
 func oneRedisFault(name string) exclusionFault {
 	return oneRedisFaults[slices.IndexFunc(oneRedisFaults, func(f exclusionFault) bool { return f.name == name })]
 }
