@@ -358,9 +358,11 @@ func TestFallbackCoordinatorSeesWhatOwnersHave(t *testing.T) {
 
 // An owner that reaches a fallback, but no other owner, sees and changes what these have acknowledged
 // meanwhile, if the fallback reaches them.
-func TestFallbackAsksOwners(t *testing.T) {
+func TestFallbackAsksOwners(t *testing.T) { inBothProtocols(t, testFallbackAsksOwners) }
+
+func testFallbackAsksOwners(t *testing.T, opts Options) {
 	for _, silent := range []bool{false, true} {
-		bubble(t, 5, Options{}, func(r *rig) {
+		bubble(t, 5, opts, func(r *rig) {
 			p := r.list("k")
 			run, first := r.pipelines(false), r.nodes[p.Owners[0]]
 			run(first, "SET k old")
@@ -380,12 +382,16 @@ func TestFallbackAsksOwners(t *testing.T) {
 					return fate{loseRequest: kind == peer.KindRead && from != first.name}
 				})
 			}
+			if silent && first.Leadership.HoldsWrites() { // which is stale, and the owners are not absent
+				want = "error"
+			}
 			var got []byte
 			for _, c := range run(first, commands...) {
 				if c.Err != nil {
-					t.Fatal(c.Err)
+					got = append(got, "error"...)
+				} else {
+					got = c.Reply.Append(got, 2)
 				}
-				got = c.Reply.Append(got, 2)
 			}
 			if string(got) != want {
 				t.Errorf("silent: %v: %q, want %q", silent, got, want)
