@@ -185,14 +185,6 @@ func TestAdviceOnSites(t *testing.T) {
 	})
 }
 
-// setFree makes the disks of some nodes report so many free bytes; 0: plenty.
-func (s *siteRun) setFree(bytes uint64, nodes ...string) {
-	for _, node := range nodes {
-		s.Node(node).Disk.SetFree(bytes)
-	}
-	time.Sleep(2 * time.Second)
-}
-
 // fillToTheBrim makes the disks of some nodes report just the free space that writes need.
 func (s *siteRun) fillToTheBrim(nodes ...string) {
 	reply, err := s.client("eu1").Do("DCLUSTER", "PLAN", "JOIN", "nobody")

@@ -213,3 +213,11 @@ func (s *siteRun) awaitStatus(node, what string, shows func(report.Status) bool)
 		}
 	}
 }
+
+// setFree makes the disks of some nodes report so many free bytes; 0: plenty.
+func (s *siteRun) setFree(bytes uint64, nodes ...string) {
+	for _, node := range nodes {
+		s.Node(node).Disk.SetFree(bytes)
+	}
+	time.Sleep(2 * time.Second)
+}
