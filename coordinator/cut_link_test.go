@@ -1,11 +1,17 @@
 package coordinator
 
 import (
+	"bytes"
+	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 )
@@ -71,4 +77,39 @@ func TestRelayedUpdateWaitsForLock(t *testing.T) {
 		r.want("the transaction", reply, ":2")
 		r.want("the update", <-waiter, ":3")
 	})
+}
+
+// A frame that can safely run twice does not wait for its timeout on a link that is cut under it. A takeover waits for the
+// idempotent frames of a recovery, and so do the clients of all slots.
+func TestRepeatableFrameLeavesCutLink(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name                    string
+		command                 forward.Command
+		isIdempotent, isPatient bool
+		want                    string
+	}{
+		{name: "a read", command: forward.Command{Class: command.Reading, Args: bytes.Fields([]byte("GET k"))}, want: "v"},
+		{name: "an idempotent write", command: forward.Command{Class: command.Blind, Args: bytes.Fields([]byte("SET k w"))}, isIdempotent: true},
+		{name: "another write", command: forward.Command{Class: command.Blind, Args: bytes.Fields([]byte("SET k w"))}, isPatient: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			bubble(t, 3, Options{}, func(r *rig) {
+				origin, isCut := r.nodes["n1"], new(atomic.Bool)
+				origin.write(put("k", "v"))
+				r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindExec && !isCut.Load()} })
+				time.AfterFunc(200*time.Millisecond, func() {
+					r.cut("n1", "n2", true)
+					isCut.Store(true)
+				})
+				c.command.Key, c.command.Slot = key("k"), key("k").Slot
+				x, began := &forward.Exec{Idempotent: c.isIdempotent, Commands: []forward.Command{c.command}}, time.Now()
+				origin.Forward(context.Background(), "n2", x)
+				took, got := time.Since(began), &x.Commands[0]
+				if hasWaited := took >= route.DefaultTimeout; hasWaited != c.isPatient || string(got.Reply) != c.want {
+					t.Errorf("%q, %v after %v", got.Reply, got.Err, took)
+				}
+			})
+		})
+	}
 }

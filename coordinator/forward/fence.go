@@ -51,15 +51,19 @@ func (d *forwardDriver) widenFence(c *execCall) {
 // isLost reports whether a frame's node or link has begun to fail, and is not worth waiting for.
 func (d *forwardDriver) isLost(c *execCall) bool {
 	s := d.fw.router.Status(c.Node)
-	isCut := !c.relayed && d.fw.router.RelayTo(c.Node) != ""
-	return isCut || !c.lastResort && s.IsFailing() && (!s.IsReachable() || time.Since(c.Sent) >= peer.SuspectAfter)
+	return d.isCut(c) || !c.lastResort && s.IsFailing() && (!s.IsReachable() || time.Since(c.Sent) >= peer.SuspectAfter)
+}
+
+// isCut reports whether a frame has taken a link that has a relay by now.
+func (d *forwardDriver) isCut(c *execCall) bool {
+	return !c.relayed && d.fw.router.RelayTo(c.Node) != ""
 }
 
 // failOverWrites abandons the fenced frames that are lost, as soon as their fences have passed. Their late answers are
 // ignored: an OK must not reach the client while a second copy is under way.
 func (d *forwardDriver) failOverWrites() {
 	for _, c := range d.calls {
-		if c.fence == 0 || c.hedgeAt.IsZero() || !d.isLost(c) || d.fw.replica.Timestamp() < c.fence || len(d.unrepeatableKeys(c)) > 0 {
+		if c.fence == 0 || !c.isOpen() || !d.isLost(c) || d.fw.replica.Timestamp() < c.fence || len(d.unrepeatableKeys(c)) > 0 {
 			continue
 		}
 		d.abandonCall(c)

@@ -65,10 +65,10 @@ func (d *forwardDriver) takeFenced(c *execCall, body []byte) {
 func (d *forwardDriver) settleLost() {
 	for n := 0; n < len(d.calls); n++ {
 		c := d.calls[n]
-		if !c.isRequest() || c.hedgeAt.IsZero() || !d.isLost(c) || !d.fw.peers.Up(c.Node) && !d.fw.leadership.IsAbsent(c.Node) {
+		if !c.isRequest() || !c.isOpen() || !d.isLost(c) || !d.fw.peers.Up(c.Node) && !d.fw.leadership.IsAbsent(c.Node) {
 			continue
 		}
-		if d.collectAnswers(); !c.hedgeAt.IsZero() {
+		if d.collectAnswers(); c.isOpen() {
 			d.abandonCall(c)
 			d.settle(c)
 		}
