@@ -1,6 +1,9 @@
 package regress
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestOnlyPipelinesAcrossSlotsMayCostMore(t *testing.T) {
 	t.Parallel()
@@ -20,6 +23,27 @@ func TestOnlyPipelinesAcrossSlotsMayCostMore(t *testing.T) {
 		s := scenario{steps: []step{{clients: spread(1, c.request)}}}
 		if s.grantAllowances(c.release); s.mayBeWorse([]turns{twice}) != c.isWorse {
 			t.Errorf("%s beside %s may cost %v", c.request, c.release, s.steps[0].allowed)
+		}
+	}
+}
+
+func TestOnlyWritesWithANetworkMayWaitLonger(t *testing.T) {
+	t.Parallel()
+	const median = 5
+	twice := turns{{{figures: [len(figures)]float64{median: 10}}}, {{figures: [len(figures)]float64{median: 20}}}}
+	for _, c := range []struct {
+		request   string
+		roundTrip time.Duration
+		isWorse   bool
+	}{
+		{"SET a x", roundTrip, false},
+		{"SET a x", 0, true},
+		{"MGET a b", roundTrip, true},
+		{"PUBLISH a x", roundTrip, true},
+	} {
+		s := scenario{roundTrip: c.roundTrip, steps: []step{{clients: spread(1, c.request)}}}
+		if s.grantAllowances("0.14.0"); s.mayBeWorse([]turns{twice}) != c.isWorse {
+			t.Errorf("%s with a round trip of %v may cost %v", c.request, c.roundTrip, s.steps[0].allowed)
 		}
 	}
 }

@@ -67,7 +67,9 @@ func killPipelinedScript(ctx context.Context, c *system.Cluster) (o outcome) {
 // slowReaders has a cluster of its own, as its figure is the peak memory.
 func slowReaders() scenario {
 	page := "SET page " + strings.Repeat("$", 4000)
-	return scenario{name: "slow-readers", nodes: 3, flags: "--cache 128MiB", steps: []step{{name: "pipelined scripts", prepare: page, work: readNoReplies}}}
+	return scenario{name: "slow-readers", nodes: 3, flags: "--cache 128MiB", steps: []step{
+		{name: "pipelined scripts", prepare: page, work: readNoReplies, leavesWorkUndone: true},
+	}}
 }
 
 // readNoReplies has clients pipeline scripts with large replies, and hang up a while later.

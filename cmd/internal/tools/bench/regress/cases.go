@@ -34,8 +34,10 @@ type step struct {
 	pause   time.Duration
 	// rivals use the clients' keys until the clients are done. That is no fixed amount of work,
 	// so the counts of such a step are left out.
-	rivals    []client
-	tolerated string // begins the error replies that are no failures
+	rivals []client
+	// leavesWorkUndone says that the clients hang up early. The nodes decide how much has run by then, so these counts are left out too.
+	leavesWorkUndone bool
+	tolerated        string // begins the error replies that are no failures
 	// fault hits the last node while the clients work, and returns when it has passed.
 	fault    func(context.Context, *system.Cluster) error
 	endsNode bool // the fault does

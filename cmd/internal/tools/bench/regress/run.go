@@ -146,7 +146,7 @@ func (s step) run(ctx context.Context, c *system.Cluster) (r result, err error) 
 	injecting.Wait()
 	cpu, counts := nodes.Nodes.CPUTime()-cpuBefore, nodes.Counts(ctx).Since(before)
 	peak, peakErr := nodes.Nodes.Largest(process.PeakMemory)
-	if s.rivals != nil {
+	if s.rivals != nil || s.leavesWorkUndone {
 		cpu, counts = 0, system.Counts{}
 	}
 	if s.fault != nil { // it has hit the rivals' own node
