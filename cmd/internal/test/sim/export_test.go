@@ -310,8 +310,13 @@ func checkRedisLoads(t *testing.T, file []byte, want map[string]string) {
 			t.Errorf("%s, from byte %d:\nredis-server %.200q\nthe cluster  %.200q", key, from, g[from:], w[from:])
 		}
 	}
-	if len(got) != len(want) || len(want) < 20 {
-		t.Errorf("redis-server has %d keys, and the cluster %d", len(got), len(want))
+	for key, value := range got {
+		if _, ok := want[key]; !ok {
+			t.Errorf("only redis-server has %s: %.200q", key, value)
+		}
+	}
+	if len(want) < 20 {
+		t.Errorf("the cluster has only %d keys", len(want))
 	}
 }
 
