@@ -264,6 +264,7 @@ func TestWhichSiblingsOfStringAreCarried(t *testing.T) {
 		"union of bits":          {older(BitUnion, "a"), newer(BitUnion, "b"), "", false},
 		"union of sketches":      {older(SketchUnion, "a"), newer(SketchUnion, "b"), "", false},
 		"bits that a SET hides":  {older(BitUnion, "a"), newer(Reset, "b"), "a@0 b@0", false},
+		"under an expired hash":  {older(Reset, "a"), onNode(1, 3).expireHash(onNode(1, 2).add(nil, Hash, "f"), 2), "a@0 @1", false},
 		"value that a DEL hides": {older(Reset, "a"), onNode(1, 2).del(nil), "a@0 @1", false},
 	} {
 		c := mergeAny(test.older, test.newer)

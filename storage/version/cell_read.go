@@ -49,7 +49,7 @@ func (c *Cell) hasSiblings(now int64) bool {
 
 // Winner resolves siblings by last writer wins. It returns what a plain GET answers at the Unix
 // time now, in ms: the version with the highest timestamp or, if that is dead, the newest live one that is [Kept].
-// ok is false if there is none, and no concurrent increment survives.
+// If there is none, and no concurrent increment survives, it returns the zero Sibling and false.
 func (c *Cell) Winner(now int64) (s Sibling, ok bool) {
 	v := c.current(now)
 	if v == nil {
@@ -88,7 +88,10 @@ func (c *Cell) endOf(v *Version) int64 {
 // seen; ok is false for a dead version that no increment survived.
 func (c *Cell) render(v *Version, now int64) (Sibling, bool) {
 	if v.Kind() != String {
-		return Sibling{Version: v}, now < c.Collection.end(v.Kind())
+		if now >= c.Collection.end(v.Kind()) {
+			return Sibling{}, false
+		}
+		return Sibling{Version: v}, true
 	}
 	dead := v.Dead(now)
 	sum, more := c.unseenIncrements(v, now)
