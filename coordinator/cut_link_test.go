@@ -98,7 +98,10 @@ func TestRepeatableFrameLeavesCutLink(t *testing.T) {
 				origin, isCut := r.nodes["n1"], new(atomic.Bool)
 				origin.write(put("k", "v"))
 				r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindExec && !isCut.Load()} })
-				time.AfterFunc(200*time.Millisecond, func() {
+				r.mu.Lock()
+				r.busy = true // real connections wait for a silent peer
+				r.mu.Unlock()
+				time.AfterFunc(route.DefaultTimeout, func() {
 					r.cut("n1", "n2", true)
 					isCut.Store(true)
 				})
@@ -106,7 +109,7 @@ func TestRepeatableFrameLeavesCutLink(t *testing.T) {
 				x, began := &forward.Exec{Idempotent: c.isIdempotent, Commands: []forward.Command{c.command}}, time.Now()
 				origin.Forward(context.Background(), "n2", x)
 				took, got := time.Since(began), &x.Commands[0]
-				if hasWaited := took >= route.DefaultTimeout; hasWaited != c.isPatient || string(got.Reply) != c.want {
+				if hasWaited := took >= 2*route.DefaultTimeout; hasWaited != c.isPatient || string(got.Reply) != c.want {
 					t.Errorf("%q, %v after %v", got.Reply, got.Err, took)
 				}
 			})
