@@ -4,7 +4,7 @@
 #
 # cmd/internal/tools/dist/image explains each setting, and tests that this file agrees with it.
 
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY . .
 RUN go -C cmd/internal/tools/dist run . -root /src -platforms linux/$(go env GOARCH) -rootfs /rootfs
