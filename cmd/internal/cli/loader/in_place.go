@@ -114,7 +114,7 @@ func (b *builder) sendWatched(ctx context.Context, queue func(redis.Pipeliner) e
 	err := b.link.conn.Do(ctx, "watch", b.name).Err()
 	denied := redis.HasErrorPrefix(err, "NOPERM")
 	if err == nil {
-		err = firstError(b.link.conn.TxPipelined(ctx, queue))
+		err = b.link.transact(ctx, queue)
 	}
 	if denied || lacksMemory(err) || err != nil && isReplyOf(err, []string{diskFullReply}) {
 		err = firstError(b.link.conn.Pipelined(ctx, queue))

@@ -426,12 +426,12 @@ func (b *builder) rename(ctx context.Context, key *Key, replace bool) error {
 	}
 	expire := b.expiryCommand(key)
 	var renamed *redis.Cmd
-	err := firstError(b.link.conn.TxPipelined(ctx, func(tx redis.Pipeliner) error {
+	err := b.link.transact(ctx, func(tx redis.Pipeliner) error {
 		tx.Do(ctx, expire...)
 		renamed = tx.Do(ctx, command, b.name, key.Name)
 		tx.Do(ctx, "del", b.name)
 		return nil
-	}))
+	})
 	if lacksMemory(err) { // a RENAME by itself copies in pages
 		if err = b.link.conn.Do(ctx, expire...).Err(); err == nil {
 			renamed = b.link.conn.Do(ctx, command, b.name, key.Name)

@@ -129,6 +129,23 @@ func (k *link) selectDatabase(ctx context.Context, db int) error {
 	return err
 }
 
+// transact sends commands in a MULTI, and returns the first error. The client library gives up a connection on which EXEC has
+// answered with an error, so after one the link takes another, to the same server and database.
+func (k *link) transact(ctx context.Context, queue func(redis.Pipeliner) error) error {
+	err := firstError(k.conn.TxPipelined(ctx, queue))
+	if !isReply(err) {
+		return err
+	}
+	db := k.db
+	k.conn.Close()
+	k.conn, k.db = k.client.Conn(), 0
+	if err := k.selectDatabase(ctx, db); err != nil {
+		k.db = -1 // the pool may have returned the same connection
+		return err
+	}
+	return err
+}
+
 func (k *link) moveTo(addr string) {
 	k.disconnect()
 	k.target = k.target.At(addr)

@@ -113,7 +113,7 @@ func (wr *writer) storeSiblings(ctx context.Context, w *write) error {
 // putVersions replaces a key in one transaction. A DPUT without a context replaces nothing, and
 // each gets a later timestamp than the one before.
 func (wr *writer) putVersions(ctx context.Context, name []byte, versions version.Carried) error {
-	return firstError(wr.link.conn.TxPipelined(ctx, func(tx redis.Pipeliner) error {
+	return wr.link.transact(ctx, func(tx redis.Pipeliner) error {
 		tx.Do(ctx, "del", name)
 		for i, v := range versions {
 			args := []any{"dput", name, v.Value}
@@ -126,7 +126,7 @@ func (wr *writer) putVersions(ctx context.Context, name []byte, versions version
 			tx.Do(ctx, args...)
 		}
 		return nil
-	}))
+	})
 }
 
 // watchMissing makes the next transaction depend on a key staying absent.
