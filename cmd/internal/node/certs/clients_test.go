@@ -178,7 +178,7 @@ func TestMistakesInClientFiles(t *testing.T) {
 		"is a clock wrong":                   func(s *setup) { s.renew(func(c *x509.Certificate) { c.NotBefore = c.NotAfter }) },
 		"for the certificate's key":          func(s *setup) { s.Protocols, s.Ciphers = "TLSv1.2", "aRSA" },
 		"trailing data (docs/":               func(s *setup) { write(s.CAFile, s.ca.trustedPEM()) },
-		"parse private key (docs/":           func(s *setup) { write(s.Server.Key, encode("PRIVATE KEY", []byte{0x30, 0})) },
+		"sequence truncated (docs/":          func(s *setup) { write(s.Server.Key, encode("PRIVATE KEY", []byte{0x30, 0})) },
 		"use TLSv1, ":                        func(s *setup) { s.Protocols = "SSLv3" },
 		"leaves no cipher suite":             func(s *setup) { s.Protocols, s.Ciphers = "TLSv1.2", "RC4-MD5" },
 		"tls-ciphersuites lacks TLS_AES_128": func(s *setup) { s.Ciphersuites = "TLS_AES_256_GCM_SHA384" },
