@@ -60,8 +60,8 @@ func TestShards(t *testing.T) {
 	awaitLeader(true)
 	scanned, listed := map[string]bool{}, map[string]bool{}
 	for i, s := range c.nodes[:2] {
-		for it := connect(s, launch.ClusterOffset).Scan(ctx, 0, "*", 1000).Iterator(); it.Next(ctx); {
-			scanned[it.Val()] = true
+		for key := range connect(s, launch.ClusterOffset).Scan(ctx, 0, "*", 1000).Iterator().Vals(ctx) {
+			scanned[key] = true
 		}
 		for _, key := range masters[i].Keys(ctx, "*").Val() {
 			listed[key] = true

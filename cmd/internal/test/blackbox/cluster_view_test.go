@@ -132,8 +132,8 @@ func clusterClientKeyspace(t *testing.T, rdb *redis.ClusterClient) {
 		defer mu.Unlock()
 		masters++
 		it := m.Scan(ctx, 0, "*", 100).Iterator()
-		for it.Next(ctx) {
-			seen[it.Val()]++
+		for key := range it.Vals(ctx) {
+			seen[key]++
 		}
 		all, err := m.Keys(ctx, "*").Result()
 		for _, k := range all {

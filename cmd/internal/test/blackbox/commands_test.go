@@ -236,13 +236,8 @@ func goRedisKeyspace(t *testing.T, c *cluster) {
 	for _, s := range c.nodes {
 		n, err := s.rdb().DBSize(ctx).Result()
 		want(t, s.name+": DBSIZE", keys, n, err)
-		var got []string
 		iter := s.rdb().Scan(ctx, 0, "key:*", 20).Iterator()
-		for iter.Next(ctx) {
-			got = append(got, iter.Val())
-		}
-		slices.Sort(got)
-		got = slices.Compact(got)
+		got := slices.Compact(slices.Sorted(iter.Vals(ctx)))
 		want(t, s.name+": keys met by SCAN", keys, len(got), iter.Err())
 	}
 	if err := c.n(2).rdb().FlushAll(ctx).Err(); err != nil {

@@ -26,8 +26,8 @@ func TestFollowNoticesLostKeys(t *testing.T) {
 				run := startCopy(t, from.addr, to.addr, "--follow", "--method", method)
 				run.waitUntilEqual()
 				if c.loss == "" { // the last that a scan finds
-					for found := from.rdb(0).Scan(t.Context(), 0, "", 1000).Iterator(); found.Next(t.Context()); {
-						c.loss = "DEL " + found.Val()
+					for key := range from.rdb(0).Scan(t.Context(), 0, "", 1000).Iterator().Vals(t.Context()) {
+						c.loss = "DEL " + key
 					}
 				}
 				to.do(c.loss)

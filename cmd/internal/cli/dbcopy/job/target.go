@@ -94,9 +94,9 @@ func countBookkeeping(ctx context.Context, e endpoint.Endpoint, db int, size int
 	}
 	names := make(map[string]bool) // SCAN may repeat one, but KEYS is often disabled
 	found := client.Scan(ctx, 0, BookkeepingPrefix+"*", maxBookkeepingKeys).Iterator()
-	for found.Next(ctx) {
-		if IsBookkeeping(found.Val()) {
-			names[found.Val()] = true
+	for key := range found.Vals(ctx) {
+		if IsBookkeeping(key) {
+			names[key] = true
 		}
 	}
 	return int64(len(names)), found.Err()

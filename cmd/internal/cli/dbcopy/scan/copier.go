@@ -209,11 +209,11 @@ func (c *copier) removeCheckpoints(ctx context.Context) error {
 		return err
 	}
 	found := client.Scan(ctx, 0, job.BookkeepingPrefix+"checkpoint*", keys.PageSize).Iterator()
-	for found.Next(ctx) {
-		if !job.IsBookkeeping(found.Val()) {
+	for key := range found.Vals(ctx) {
+		if !job.IsBookkeeping(key) {
 			continue
 		}
-		if err := client.Del(ctx, found.Val()).Err(); err != nil {
+		if err := client.Del(ctx, key).Err(); err != nil {
 			return err
 		}
 	}
