@@ -1,6 +1,6 @@
 # Builds the image of `make dist` with nothing but a container engine:
 #
-#   docker build -t dynaring:0.15.0 .
+#   docker build -t dynaring:0.16.0 .
 #
 # cmd/internal/tools/dist/image explains each setting, and tests that this file agrees with it.
 
@@ -26,6 +26,6 @@ HEALTHCHECK --interval=10s --timeout=5s --start-period=10m --retries=3 \
     CMD ["/usr/bin/dynaring", "probe"]
 LABEL org.opencontainers.image.title="dynaring" \
       org.opencontainers.image.description="Amazon's Dynamo as a server that any Redis client can use" \
-      org.opencontainers.image.version="0.15.0" \
+      org.opencontainers.image.version="0.16.0" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.source="https://github.com/dynaring/dynaring"

@@ -10,7 +10,7 @@
 name: dynaring
 
 x-node: &node
-  image: dynaring:0.15.0
+  image: dynaring:0.16.0
   pull_policy: never # it is in no registry
   restart: unless-stopped
   stop_grace_period: 60s

@@ -76,13 +76,8 @@ var errRingChanged = errors.New("the ring has changed meanwhile, or an owner doe
 func (d *delivery) sendTo(ctx context.Context, node string, p *shipment) (refused []wire.KeyedCell, err error) {
 	cells, to := p.cells, receiver{by: d, name: node}
 	checkConnection := d.peers.WatchConnection(node)
-	if node != d.self {
-		if p.owner == "" {
-			if cells, err = d.missingAt(ctx, node, p.cells); err != nil {
-				return nil, err
-			}
-		}
-		if err := awaitConfirmed(d.store, cells); err != nil {
+	if node != d.self && p.owner == "" {
+		if cells, err = d.missingAt(ctx, node, p.cells); err != nil {
 			return nil, err
 		}
 	}
@@ -143,21 +138,6 @@ func (d *delivery) inspect(ctx context.Context, node string, cells []wire.KeyedC
 		all = append(all, held...)
 	}
 	return all, nil
-}
-
-// errUnconfirmed: some cells may be a part of a transaction that no other node has yet.
-var errUnconfirmed = errors.New("a transaction has not reached another node yet")
-
-// awaitConfirmed waits until cells that were read from a replica may be sent to other nodes.
-func awaitConfirmed(from *replica.Replica, cells []wire.KeyedCell) error {
-	barrier := from.Unconfirmed.Barrier()
-	for i := range cells {
-		barrier.AddSlot(cells[i].Key.Slot)
-	}
-	if !barrier.Await(wire.BusyDisk) {
-		return errUnconfirmed
-	}
-	return nil
 }
 
 // pushCells sends cells to a node in as many messages as they need, and waits until it has

@@ -101,9 +101,6 @@ func (r *repairer) applyPlan(ctx context.Context, plan *repairPlan, read func() 
 	if err != nil && !isDiskFull(err) || len(plan.toRemote) == 0 || r.onlyHere && r.there.diskFull() != nil {
 		return err
 	}
-	if err := awaitConfirmed(r.local, plan.toRemote); err != nil {
-		return err
-	}
 	refused, errThere := r.there.store(ctx, plan.toRemote, read())
 	if r.onlyHere && isDiskFull(errThere) {
 		errThere = nil

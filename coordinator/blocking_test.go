@@ -103,37 +103,32 @@ func (r *rig) waitAs(n *node, line string, idle bool) *waiting {
 // Clients at all nodes get the elements in the order in which they came, within milliseconds of
 // a push through any node.
 func TestWaitQueueIsFair(t *testing.T) {
-	inBothProtocols(t, func(t *testing.T, opts Options) {
-		bubble(t, 5, opts, func(r *rig) {
-			do := r.client()
-			var all []*waiting
-			for i := range 20 {
-				all = append(all, r.wait(r.nodes[r.names[i%5]], "BLPOP jobs 0"))
-				time.Sleep(10 * time.Millisecond)
+	bubble(t, 5, Options{}, func(r *rig) {
+		do := r.client()
+		var all []*waiting
+		for i := range 20 {
+			all = append(all, r.wait(r.nodes[r.names[i%5]], "BLPOP jobs 0"))
+			time.Sleep(10 * time.Millisecond)
+		}
+		time.Sleep(5 * time.Second)
+		for i := range 10 {
+			do(r.nodes[r.names[i%5]], fmt.Sprint("RPUSH jobs ", i))
+		}
+		do(r.nodes["n1"], "RPUSH jobs 10 11 12 13 14 15 16 17 18 19 20")
+		time.Sleep(maxHeldPause * 3 / 4) // so none can have needed its timer
+		synctest.Wait()
+		const most = 4 // pops in one phase are not sorted by their tickets, so one may be held back twice
+		for i, c := range all {
+			if want := fmt.Sprintf("*2 $4 jobs $%d %d", len(fmt.Sprint(i)), i); c.got() != want {
+				t.Errorf("client %d has got %q, want %q", i, c.got(), want)
 			}
-			time.Sleep(5 * time.Second)
-			for i := range 10 {
-				do(r.nodes[r.names[i%5]], fmt.Sprint("RPUSH jobs ", i))
+			if c.tries.Load() > most {
+				t.Errorf("client %d has tried %d times", i, c.tries.Load())
 			}
-			do(r.nodes["n1"], "RPUSH jobs 10 11 12 13 14 15 16 17 18 19 20")
-			time.Sleep(maxHeldPause * 3 / 4) // so none can have needed its timer
-			synctest.Wait()
-			most := int32(3)
-			if r.nodes["n1"].Leadership.HoldsWrites() { // pops in one phase are not sorted by their tickets, so one may be held back twice
-				most++
-			}
-			for i, c := range all {
-				if want := fmt.Sprintf("*2 $4 jobs $%d %d", len(fmt.Sprint(i)), i); c.got() != want {
-					t.Errorf("client %d has got %q, want %q", i, c.got(), want)
-				}
-				if c.tries.Load() > most {
-					t.Errorf("client %d has tried %d times", i, c.tries.Load())
-				}
-			}
-			if left := do(r.nodes["n2"], "LRANGE jobs 0 -1"); left != "*1 $2 20" {
-				t.Errorf("left are %s", left)
-			}
-		})
+		}
+		if left := do(r.nodes["n2"], "LRANGE jobs 0 -1"); left != "*1 $2 20" {
+			t.Errorf("left are %s", left)
+		}
 	})
 }
 

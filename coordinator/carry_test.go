@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,10 +8,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/resp/commands/catalog"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -177,43 +173,6 @@ func TestFieldsAreCarriedWithTheirSiblings(t *testing.T) {
 			}
 		}
 	}
-}
-
-// heldGate is the gate of a cluster in which a member runs the previous release.
-type heldGate struct{ t *testing.T }
-
-func (heldGate) Upgraded(v peer.Version) bool { return v < peer.VersionSiblings }
-func (g heldGate) Require(v peer.Version)     { g.t.Errorf("version %d is required", v) }
-
-// Until all members are upgraded, no value gets the mark, and no step has siblings.
-func TestSiblingsWaitForTheGate(t *testing.T) {
-	t.Parallel()
-	bubble(t, 3, Options{}, func(r *rig) {
-		s := r.shop("n1")
-		s.put("SET plain v", "SET cart milk")
-		table, err := catalog.NewTable()
-		if err != nil {
-			t.Fatal(err)
-		}
-		p := Pipeline{Cluster: r.nodes["n1"].Coordinator, Env: r.env(r.nodes["n1"], table), Proto: proto.RESP2}
-		p.Env.Gate = heldGate{t}
-		request := func(line string) (req command.Request) {
-			for word := range strings.FieldsSeq(line) {
-				req.Args = append(req.Args, []byte(word))
-			}
-			return req
-		}
-		if _, err := p.Ask(context.Background(), request("dput cart eggs")); err != nil {
-			t.Fatal(err)
-		}
-		for line, refused := range map[string]bool{"rename cart order": true, "rename plain other": false} {
-			req := request(line)
-			if _, err := p.MultiKey(context.Background(), table.Find(req.Args), req); refused != strings.Contains(fmt.Sprint(err), "upgrade the others first") {
-				t.Errorf("%s: %v", line, err)
-			}
-		}
-		s.wantSiblings("DGET cart", "eggs", "milk")
-	})
 }
 
 // A cached value is invalidated whenever an older sibling takes its place.

@@ -26,30 +26,28 @@ func (r *reader) failures(line string) (errs []error) {
 	return errs
 }
 
-// A command's failure has the same cause wherever it has run, also between nodes that send no causes.
+// A command's failure has the same cause wherever it has run.
 func TestCauseIsTheSameAtEveryNode(t *testing.T) {
 	t.Parallel()
-	for _, previousRelease := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			withRig(t, 4, Options{}, &rig{previousRelease: previousRelease, requestMemory: 1 << 20}, func(rig *rig) {
-				r := rig.reader()
-				want := func(line string, cause error) {
-					for i, err := range r.failures(line) {
-						if !errors.Is(err, cause) {
-							t.Errorf("%s, way %d, previous release %t: got %v, want %v", line, i, previousRelease, err, cause)
-						}
+	synctest.Test(t, func(t *testing.T) {
+		withRig(t, 4, Options{}, &rig{requestMemory: 1 << 20}, func(rig *rig) {
+			r := rig.reader()
+			want := func(line string, cause error) {
+				for i, err := range r.failures(line) {
+					if !errors.Is(err, cause) {
+						t.Errorf("%s, way %d: got %v, want %v", line, i, err, cause)
 					}
 				}
-				r.answers(r.owner, "SADD {t}set a")
-				want("APPEND {t}set a", command.ErrWrongType)
-				want("SETRANGE {t}long 1000000 a", budget.ErrRefused)
-				for _, name := range r.names {
-					r.setFull(name, true)
-				}
-				want("APPEND {t}new a", storage.ErrDiskFull)
-			})
+			}
+			r.answers(r.owner, "SADD {t}set a")
+			want("APPEND {t}set a", command.ErrWrongType)
+			want("SETRANGE {t}long 1000000 a", budget.ErrRefused)
+			for _, name := range r.names {
+				r.setFull(name, true)
+			}
+			want("APPEND {t}new a", storage.ErrDiskFull)
 		})
-	}
+	})
 }
 
 // An error that quotes the name of a key is no failure of a node, whatever that name is.

@@ -120,23 +120,21 @@ func (r *termRig) wantFinding(d *txn.Delegated, verdict receipt.Verdict, outcome
 	}
 }
 
-// The origin of a delegated script names the first term of the leader that it has not revoked, once leaders hold their writes.
+// The origin of a delegated script names the first term of the leader that it has not revoked.
 func TestDelegatedRequestHasATerm(t *testing.T) {
 	t.Parallel()
-	inBothProtocols(t, func(t *testing.T, opts Options) {
-		withTermsAnd(t, 3, opts, func(r *termRig) {
-			slots := []uint16{key(ticket).Slot, key(stub).Slot}
-			var scripts sync.WaitGroup
-			for range 8 { // they heat the slot
-				scripts.Go(func() { r.transact(r.third, txn.Options{Workspace: true, Slots: slots, MergeBytes: 1}, "incr "+stub) })
-			}
-			scripts.Wait()
-			d := r.third.NewDelegated(slots, route.Quorum{})
-			if d == nil {
-				t.Fatal("the slot is not hot")
-			}
-			r.want("the request", fmt.Sprint(d.Term), r.byProtocol(fmt.Sprint(r.leader.Leadership.Term()), "0"))
-		})
+	withTerms(t, 3, func(r *termRig) {
+		slots := []uint16{key(ticket).Slot, key(stub).Slot}
+		var scripts sync.WaitGroup
+		for range 8 { // they heat the slot
+			scripts.Go(func() { r.transact(r.third, txn.Options{Workspace: true, Slots: slots, MergeBytes: 1}, "incr "+stub) })
+		}
+		scripts.Wait()
+		d := r.third.NewDelegated(slots, route.Quorum{})
+		if d == nil {
+			t.Fatal("the slot is not hot")
+		}
+		r.want("the request", fmt.Sprint(d.Term), fmt.Sprint(r.leader.Leadership.Term()))
 	})
 }
 

@@ -59,6 +59,5 @@
 // The tests here run whole clusters of coordinators in virtual time (rig_test.go).
 //
 // The coordinator never mints a dot, changes a cell or decides who owns a slot: the replica and the
-// ring do. It runs an operation again only once its first run can never take effect (invariant: exactly once). Beside nodes
-// of release 0.14 it also repeats a SET, under a fence.
+// ring do. It runs an operation again only once its first run can never take effect (invariant: exactly once).
 package coordinator

@@ -358,9 +358,8 @@ func TestFallbackCoordinatorSeesWhatOwnersHave(t *testing.T) {
 
 // An owner that reaches a fallback, but no other owner, sees and changes what these have acknowledged
 // meanwhile, if the fallback reaches them.
-func TestFallbackAsksOwners(t *testing.T) { inBothProtocols(t, testFallbackAsksOwners) }
-
-func testFallbackAsksOwners(t *testing.T, opts Options) {
+func TestFallbackAsksOwners(t *testing.T) {
+	opts := Options{}
 	for _, silent := range []bool{false, true} {
 		bubble(t, 5, opts, func(r *rig) {
 			p := r.list("k")
@@ -376,14 +375,11 @@ func testFallbackAsksOwners(t *testing.T, opts Options) {
 			}
 			r.setDown(first.name, false)
 			commands, want := []string{"GET k", "APPEND k +"}, "$3\r\nnew\r\n:4\r\n"
-			if silent { // the fallback can only say what it keeps itself
-				commands, want = commands[:1], "$3\r\nold\r\n"
+			if silent { // what the fallback keeps itself is stale, and the owners are not absent
+				commands, want = commands[:1], "error"
 				r.setFate(func(from, _ string, kind uint8) fate {
 					return fate{loseRequest: kind == peer.KindRead && from != first.name}
 				})
-			}
-			if silent && first.Leadership.HoldsWrites() { // which is stale, and the owners are not absent
-				want = "error"
 			}
 			var got []byte
 			for _, c := range run(first, commands...) {

@@ -10,7 +10,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file makes a flush part of a transaction (docs/design/flush.md). The transaction runs under an exclusive lock on the
@@ -22,7 +21,7 @@ const errUnfinishedFlush = command.Fault("UNCERTAIN the flush has begun, but too
 type flush struct {
 	p    *Pipeline
 	dbs  dblock.Set   // that it may flush
-	lock *dblock.Lock // of dbs; nil: some members have no such locks
+	lock *dblock.Lock // of dbs
 
 	// Of the current attempt.
 	record flushRecord
@@ -30,7 +29,7 @@ type flush struct {
 
 // Flush deletes all keys of a scope, as a transaction or as a part of the running one.
 func (p *Pipeline) Flush(ctx context.Context, scope FlushScope) error {
-	if p.txn == nil && p.Env.MayStore(peer.VersionDatabaseLocks) {
+	if p.txn == nil {
 		if err := p.flushSmall(ctx, scope); err != errNeedsSweep {
 			return err
 		}
@@ -57,21 +56,19 @@ func (p *Pipeline) HasFlushed(db uint8) bool {
 
 // transactFlush runs a transaction that has turned out to flush some databases.
 func (p *Pipeline) transactFlush(ctx context.Context, o txn.Options, body func(*txn.Txn) error, dbs dblock.Set) error {
-	f := &flush{p: p, dbs: dbs}
-	if p.Env.MayStore(peer.VersionDatabaseLocks) {
-		var err error
-		if f.lock, err = p.Share.Lock(ctx, dbs); err != nil {
-			return err
-		}
-		defer f.lock.Abandon()
+	lock, err := p.Share.Lock(ctx, dbs)
+	if err != nil {
+		return err
 	}
-	err := f.commit(ctx, o, body)
+	defer lock.Abandon()
+	f := &flush{p: p, dbs: dbs, lock: lock}
+	err = f.commit(ctx, o, body)
 	p.Share.Release() // of the other databases
 	switch {
 	case len(f.record.scopes) == 0 || !txn.MayHaveCommitted(err):
-		f.unlock()
+		f.lock.Release()
 		return err
-	case err == txn.ErrUncertain && f.lock != nil: // recovery finds out
+	case err == txn.ErrUncertain: // recovery finds out
 		return err
 	}
 	return cmp.Or(f.sweep(ctx, err == command.ErrOneSite), err)
@@ -83,7 +80,7 @@ func (f *flush) commit(ctx context.Context, o txn.Options, body func(*txn.Txn) e
 	o.Flush, o.MergeBytes, o.Ship = f, 0, nil
 	return f.p.runTxn(ctx, o, func(t *txn.Txn) error {
 		f.record = flushRecord{kept: map[keyDigest]bool{}}
-		if err := body(t); err != nil || f.lock == nil || len(f.record.scopes) == 0 {
+		if err := body(t); err != nil || len(f.record.scopes) == 0 {
 			return err
 		}
 		key := flushRecordKey(f.lock.Claim)
@@ -95,25 +92,15 @@ func (f *flush) commit(ctx context.Context, o txn.Options, body func(*txn.Txn) e
 
 // sweep deletes the keys after the commit. If it fails, the databases stay locked.
 func (f *flush) sweep(ctx context.Context, isInOneSite bool) error {
-	var claim *dblock.Claim
-	if f.lock != nil {
-		claim = &f.lock.Claim
-	}
-	s := f.p.newFlushSweep(claim, &f.record)
+	s := f.p.newFlushSweep(&f.lock.Claim, &f.record)
 	s.p.TwoSites = s.p.TwoSites && !isInOneSite
 	err := s.run(ctx)
-	if err != nil && err != command.ErrOneSite && f.lock != nil {
+	if err != nil && err != command.ErrOneSite {
 		f.p.Env.Log.Warn("a flush is left to recovery", "err", err)
 		return errUnfinishedFlush
 	}
-	f.unlock()
+	f.lock.Release()
 	return err
-}
-
-func (f *flush) unlock() {
-	if f.lock != nil {
-		f.lock.Release()
-	}
 }
 
 // add flushes a scope in the transaction. It deletes the transaction's earlier writes itself, because after a crash the
@@ -166,7 +153,7 @@ func (f *flush) exec(requests []command.Request) error {
 // BeforeCommit implements [txn.Flush]. The transaction holds the slot lock of the redo record by now. So a
 // recovery either revokes the lock in time, or reads the record after the commit.
 func (f *flush) BeforeCommit() error {
-	if f.lock == nil || len(f.record.scopes) == 0 {
+	if len(f.record.scopes) == 0 {
 		return nil
 	}
 	return f.lock.Prepare()

@@ -102,33 +102,6 @@ func TestForwardNotOwner(t *testing.T) {
 	})
 }
 
-// A write that may have been started is not tried again.
-func TestForwardLost(t *testing.T) {
-	for what, f := range map[string]fate{"silent": {loseReply: true}, "cut": {cut: true}, "lost": {loseRequest: true}} {
-		bubble(t, 5, storeFirst, func(r *rig) {
-			out, p := r.outsider("k")
-			r.setFate(only(p.Owners[0], peer.KindExec, f))
-			began := time.Now()
-			_, err := out.incr("k")
-			var u *route.UncertainError
-			if !errors.As(err, &u) || !u.Lost || len(u.Silent) != 1 || u.Silent[0] == "" || u.W != 2 || u.K != 0 {
-				t.Fatal(what, err)
-			}
-			if took := time.Since(began); took > route.DefaultTimeout || what == "cut" && took > 100*time.Millisecond {
-				t.Fatal(what, took)
-			}
-			time.Sleep(time.Second)
-			want := "1"
-			if f.loseRequest {
-				want = "(none)"
-			}
-			if v, err := out.get("k"); v != want || err != nil {
-				t.Fatal(what, v, err)
-			}
-		})
-	}
-}
-
 // A write whose answer does not come is settled, and counts once.
 func TestForwardSettled(t *testing.T) {
 	for what, f := range map[string]fate{"silent": {loseReply: true}, "cut": {cut: true}, "lost": {loseRequest: true}} {
@@ -327,4 +300,31 @@ func TestForwardLoading(t *testing.T) {
 			t.Fatal(v, err)
 		}
 	})
+}
+
+// A write that has no receipt, and may have been started, is not tried again.
+func TestForwardLost(t *testing.T) {
+	for what, f := range map[string]fate{"silent": {loseReply: true}, "cut": {cut: true}, "lost": {loseRequest: true}} {
+		bubble(t, 5, Options{}, func(r *rig) {
+			out, p := r.outsider("k")
+			r.setFate(only(p.Owners[0], peer.KindExec, f))
+			began := time.Now()
+			_, err := out.runW(1, command.RMW, "INCR", "k")
+			var u *route.UncertainError
+			if !errors.As(err, &u) || !u.Lost || len(u.Silent) != 1 || u.Silent[0] == "" || u.W != 1 || u.K != 0 {
+				t.Fatal(what, err)
+			}
+			if took := time.Since(began); took > route.DefaultTimeout || what == "cut" && took > 100*time.Millisecond {
+				t.Fatal(what, took)
+			}
+			time.Sleep(time.Second)
+			want := "1"
+			if f.loseRequest {
+				want = "(none)"
+			}
+			if v, err := out.get("k"); v != want || err != nil {
+				t.Fatal(what, v, err)
+			}
+		})
+	}
 }

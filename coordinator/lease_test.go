@@ -64,51 +64,39 @@ func TestLeaseSavesTheRead(t *testing.T) {
 // The other owners acknowledge a write while the holder is away. Whatever it runs next sees that write, or is uncertain.
 func TestWokenHolderMissesNoWrite(t *testing.T) {
 	t.Parallel()
-	inBothProtocols(t, func(t *testing.T, opts Options) {
-		line := func(text string) drawFunc { return func(r *termRig, n *node) string { return r.do(n, text) } }
-		leader, third := func(r *termRig) *node { return r.leader }, func(r *termRig) *node { return r.third }
-		for name, c := range map[string]struct {
-			draw drawFunc
-			at   func(*termRig) *node
-			want string
-
-			isUncertain bool // if the holder stores first
-		}{
-			"an update":                  {(*termRig).draw, leader, ":11", true},
-			"a forwarded update":         {(*termRig).draw, third, ":11", false},
-			"a commit":                   {(*termRig).drawWithRecord, leader, ":11", false},
-			"another node's commit":      {(*termRig).drawWithoutRecord, third, ":11", false},
-			"a commit without a record":  {(*termRig).drawWithoutRecord, leader, ":11", true},
-			"an update without a write":  {line("EXPIRE " + stub + " 100"), leader, ":1", false},
-			"a forwarded read":           {line("STRLEN " + stub), (*termRig).nonOwner, ":4", false},
-			"a transaction that reads":   {(*termRig).peekLocked, leader, ":4", false},
-			"a transaction of two slots": {(*termRig).copyToAnotherSlot, leader, ":4", true},
-		} {
-			t.Run(name, func(t *testing.T) {
-				withTermsAnd(t, 5, opts, func(r *termRig) {
-					r.do(r.leader, "INCR "+r.neighbour())
-					time.Sleep(time.Second)
-					if r.messagesFor(r.leader, "INCR "+ticket, ":2", peer.KindRead) > 0 {
-						t.Fatal("the leader has no lease")
-					}
-					r.whileAbsent(r.leader, func() {
-						if done := r.second.write(put(ticket, "10"), put(stub, "1000")); done[0].Err != nil || done[1].Err != nil {
-							t.Fatal(done)
-						}
-					})
-					got := c.draw(r, c.at(r))
-					if isUncertain := strings.Contains(got, "UNCERTAIN") || strings.Contains(got, "may or may not"); isUncertain {
-						got = "UNCERTAIN"
-					}
-					if c.isUncertain {
-						r.want("the client", got, r.byProtocol(c.want, "UNCERTAIN"))
-					} else {
-						r.want("the client", got, c.want)
+	line := func(text string) drawFunc { return func(r *termRig, n *node) string { return r.do(n, text) } }
+	leader, third := func(r *termRig) *node { return r.leader }, func(r *termRig) *node { return r.third }
+	for name, c := range map[string]struct {
+		draw drawFunc
+		at   func(*termRig) *node
+		want string
+	}{
+		"an update":                  {(*termRig).draw, leader, ":11"},
+		"a forwarded update":         {(*termRig).draw, third, ":11"},
+		"a commit":                   {(*termRig).drawWithRecord, leader, ":11"},
+		"another node's commit":      {(*termRig).drawWithoutRecord, third, ":11"},
+		"a commit without a record":  {(*termRig).drawWithoutRecord, leader, ":11"},
+		"an update without a write":  {line("EXPIRE " + stub + " 100"), leader, ":1"},
+		"a forwarded read":           {line("STRLEN " + stub), (*termRig).nonOwner, ":4"},
+		"a transaction that reads":   {(*termRig).peekLocked, leader, ":4"},
+		"a transaction of two slots": {(*termRig).copyToAnotherSlot, leader, ":4"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTerms(t, 5, func(r *termRig) {
+				r.do(r.leader, "INCR "+r.neighbour())
+				time.Sleep(time.Second)
+				if r.messagesFor(r.leader, "INCR "+ticket, ":2", peer.KindRead) > 0 {
+					t.Fatal("the leader has no lease")
+				}
+				r.whileAbsent(r.leader, func() {
+					if done := r.second.write(put(ticket, "10"), put(stub, "1000")); done[0].Err != nil || done[1].Err != nil {
+						t.Fatal(done)
 					}
 				})
+				r.want("the client", c.draw(r, c.at(r)), c.want)
 			})
-		}
-	})
+		})
+	}
 }
 
 // The other owners have stored a commit that has not reached its leader, which still holds the lock.
@@ -138,21 +126,19 @@ func TestLeasedReadsKeepTheirOrder(t *testing.T) {
 	set := "{" + ticket + "}set"
 	request := func(name string) command.Request { return command.Request{Args: [][]byte{[]byte(name), []byte(set)}} }
 	reads := append(slices.Repeat([]command.Request{request("smembers")}, 100), request("scard"))
-	inBothProtocols(t, func(t *testing.T, opts Options) {
-		withTermsAnd(t, 5, opts, func(r *termRig) {
-			p := Pipeline{Cluster: r.nonOwner().Coordinator, Env: r.env(r.nonOwner(), table), Proto: proto.RESP2}
-			for i := range 100 {
-				var writer sync.WaitGroup
-				writer.Go(func() { r.do(r.leader, fmt.Sprint("SADD ", set, " ", i)) })
-				replies, err := p.Ask(context.Background(), reads...)
-				if writer.Wait(); err != nil {
-					r.t.Fatal(err)
-				}
-				if members, count := lengthIn(r, replies[len(reads)-2]), lengthIn(r, replies[len(reads)-1]); count < members {
-					r.t.Fatalf("a set that only grows has %d members, and then %d", members, count)
-				}
+	withTerms(t, 5, func(r *termRig) {
+		p := Pipeline{Cluster: r.nonOwner().Coordinator, Env: r.env(r.nonOwner(), table), Proto: proto.RESP2}
+		for i := range 100 {
+			var writer sync.WaitGroup
+			writer.Go(func() { r.do(r.leader, fmt.Sprint("SADD ", set, " ", i)) })
+			replies, err := p.Ask(context.Background(), reads...)
+			if writer.Wait(); err != nil {
+				r.t.Fatal(err)
 			}
-		})
+			if members, count := lengthIn(r, replies[len(reads)-2]), lengthIn(r, replies[len(reads)-1]); count < members {
+				r.t.Fatalf("a set that only grows has %d members, and then %d", members, count)
+			}
+		}
 	})
 }
 
@@ -225,30 +211,14 @@ func TestLeaderlessWritesWaitForNoHolder(t *testing.T) {
 // Only the first update of a leader that is cut off runs. The next ones wait for their reads, and so stay certain.
 func TestSilenceSuspendsTheLease(t *testing.T) {
 	t.Parallel()
-	inBothProtocols(t, func(t *testing.T, opts Options) {
-		withTermsAnd(t, 3, opts, func(r *termRig) {
-			r.setFate(func(from, _ string, _ uint8) fate { return fate{loseRequest: from == r.leader.name} })
-			first := r.begin((*termRig).draw, r.leader)
-			second := r.begin((*termRig).draw, r.leader)
-			<-first
-			if got := <-second; text(r.leader.holds(ticket)) != r.byProtocol("1", "2") || !strings.Contains(got, "NOQUORUM") {
-				t.Errorf("the leader has %s, and the second client gets %q", text(r.leader.holds(ticket)), got)
-			}
-		})
-	})
-}
-
-// The first write around a frozen holder does not wait until that is suspected.
-func TestFirstLeaderlessWriteRevokesAFrozenHolder(t *testing.T) {
-	t.Parallel()
-	withTermsAnd(t, 3, storeFirst, func(r *termRig) {
-		r.setFate(func(_, to string, _ uint8) fate { return fate{loseRequest: to == r.leader.name} })
-		began := time.Now()
-		if err := r.second.write(put(ticket, "10"))[0].Err; err != nil || time.Since(began) > 2*driver.QueueWait {
-			t.Errorf("%v, after %v", err, time.Since(began))
+	withTerms(t, 3, func(r *termRig) {
+		r.setFate(func(from, _ string, _ uint8) fate { return fate{loseRequest: from == r.leader.name} })
+		first := r.begin((*termRig).draw, r.leader)
+		second := r.begin((*termRig).draw, r.leader)
+		<-first
+		if got := <-second; text(r.leader.holds(ticket)) != "1" || !strings.Contains(got, "NOQUORUM") {
+			t.Errorf("the leader has %s, and the second client gets %q", text(r.leader.holds(ticket)), got)
 		}
-		r.setFate(nil)
-		r.want("the holder's next client", r.draw(r.third), ":11")
 	})
 }
 

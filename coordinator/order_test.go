@@ -18,12 +18,8 @@ import (
 
 // ordered runs a test with the owners of the key k, once they lead their slots. do runs a command, and returns the words of its reply.
 func ordered(t *testing.T, test func(r *rig, do func(*node, string) string, leader, second, third *node)) {
-	orderedWith(t, Options{}, test)
-}
-
-func orderedWith(t *testing.T, opts Options, test func(r *rig, do func(*node, string) string, leader, second, third *node)) {
 	t.Parallel()
-	bubble(t, 3, opts, func(r *rig) {
+	bubble(t, 3, Options{}, func(r *rig) {
 		r.realReads = true
 		r.pipelines(false)
 		do := func(n *node, text string) string {
@@ -81,47 +77,30 @@ func TestSetWaitsForTransaction(t *testing.T) {
 }
 
 func TestRepeatedSetNeverReturns(t *testing.T) {
-	inBothProtocols(t, func(t *testing.T, opts Options) {
-		for later, want := range map[string]string{"SET k later": "later", "DEL k": ""} {
-			t.Run(later, func(t *testing.T) {
-				orderedWith(t, opts, func(r *rig, do func(*node, string) string, leader, second, _ *node) {
-					r.setFate(only(leader.name, peer.KindExec, fate{delay: 300 * time.Millisecond}))
-					suspect := func(name string) {
-						r.mu.Lock()
-						defer r.mu.Unlock()
-						r.suspected = name
-					}
-					time.AfterFunc(time.Millisecond, func() { suspect(leader.name) })
-					began := time.Now()
-					do(second, "SET k old")
-					if took := time.Since(began); took < 100*time.Millisecond && !second.Leadership.HoldsWrites() || took > 200*time.Millisecond {
-						t.Errorf("SET is repeated after %v, want just after its fence, or at once if it is settled", took)
-					}
-					do(second, later)
-					suspect("")
-					time.Sleep(time.Second)
-					if got := do(leader, "GET k"); got != want {
-						t.Errorf("k is %q, want %q", got, want)
-					}
-				})
+	for later, want := range map[string]string{"SET k later": "later", "DEL k": ""} {
+		t.Run(later, func(t *testing.T) {
+			ordered(t, func(r *rig, do func(*node, string) string, leader, second, _ *node) {
+				r.setFate(only(leader.name, peer.KindExec, fate{delay: 300 * time.Millisecond}))
+				suspect := func(name string) {
+					r.mu.Lock()
+					defer r.mu.Unlock()
+					r.suspected = name
+				}
+				time.AfterFunc(time.Millisecond, func() { suspect(leader.name) })
+				began := time.Now()
+				do(second, "SET k old")
+				if took := time.Since(began); took > 200*time.Millisecond {
+					t.Errorf("SET is repeated after %v, want as soon as it is settled", took)
+				}
+				do(second, later)
+				suspect("")
+				time.Sleep(time.Second)
+				if got := do(leader, "GET k"); got != want {
+					t.Errorf("k is %q, want %q", got, want)
+				}
 			})
-		}
-	})
-}
-
-func TestReadIncludesLeader(t *testing.T) {
-	orderedWith(t, storeFirst, func(r *rig, do func(*node, string) string, leader, second, third *node) {
-		r.delayFrom(leader, []*node{second, third}, peer.KindApply)
-		var setter sync.WaitGroup
-		defer setter.Wait()
-		setter.Go(func() { do(leader, "SET k new") })
-		time.Sleep(time.Millisecond)
-		for _, n := range []*node{leader, second, third} {
-			if got := do(n, "GET k"); got != "new" {
-				t.Errorf("GET at %s sees %q", n.name, got)
-			}
-		}
-	})
+		})
+	}
 }
 
 // A follower has a write that its leader still holds. Once a read has shown it, all later ones do.

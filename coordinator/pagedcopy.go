@@ -9,7 +9,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/budget"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -72,13 +71,10 @@ func (m *multiKey) planCopy(minSize int) (reply command.Reply, _ *pagedCopy, err
 
 // begin gives both keys their intents, in the transaction that p is running. isAlone is as in [command.PagedCopy.Begin].
 func (c *pagedCopy) begin(ctx context.Context, p *Pipeline, isAlone bool) error {
-	err := p.Env.RequireUpgraded(peer.VersionIntents, "renaming or copying a key beyond --request-memory")
-	if err == nil {
-		var writes []command.Request
-		c.id, writes = c.Begin(isAlone)
-		c.hasEffect = !isAlone
-		_, err = p.Ask(ctx, writes...)
-	}
+	var writes []command.Request
+	c.id, writes = c.Begin(isAlone)
+	c.hasEffect = !isAlone
+	_, err := p.Ask(ctx, writes...)
 	return err
 }
 

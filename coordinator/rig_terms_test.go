@@ -75,14 +75,6 @@ func (r *termRig) want(who, got, want string) {
 	}
 }
 
-// byProtocol returns what a test expects with the usual options, or with storeFirst.
-func (r *termRig) byProtocol(usual, storingFirst string) string {
-	if r.leader.Leadership.HoldsWrites() {
-		return usual
-	}
-	return storingFirst
-}
-
 // draw increments the ticket in one phase.
 func (r *termRig) draw(n *node) string { return r.do(n, "INCR "+ticket) }
 

@@ -30,8 +30,6 @@ import (
 // rig is a cluster in one process: replicas over stores in memory, and a
 // network that does what its test says. It lives in a synctest bubble.
 type rig struct {
-	previousRelease bool // all connections speak peer.Oldest
-
 	t     rapid.TB
 	nodes map[string]*node
 	names []string
@@ -118,16 +116,6 @@ func (n *node) setView(v route.View) {
 	n.view = v
 }
 
-// storeFirst are the options of nodes beside one of release 0.14: the gate of package commitpoint is closed, and so a leader stores a
-// write before it sends the copies. The tests that use them go with that protocol.
-var storeFirst = Options{IsUpgraded: func() bool { return false }}
-
-// inBothProtocols runs a test with the usual options, and with storeFirst.
-func inBothProtocols(t *testing.T, test func(t *testing.T, opts Options)) {
-	t.Run("commit point", func(t *testing.T) { test(t, Options{}) })
-	t.Run("store first", func(t *testing.T) { test(t, storeFirst) })
-}
-
 // bubble runs a test of a cluster in virtual time.
 func bubble(t *testing.T, n int, opts Options, test func(r *rig)) {
 	bubbleLimited(t, n, opts, 0, test)
@@ -157,9 +145,6 @@ func bubbleOne(t *testing.T, n int, test func(r *rig)) {
 
 // withRig runs a test on r. The caller has set those fields of r that are not as usual.
 func withRig(t rapid.TB, n int, opts Options, r *rig, test func(r *rig)) {
-	if r.previousRelease {
-		opts.IsUpgraded = storeFirst.IsUpgraded
-	}
 	r.t, r.nodes, r.clock = t, map[string]*node{}, hlc.NewClock(nil)
 	r.down, r.cuts, r.calls = map[string]bool{}, map[[2]string]bool{}, map[uint8]int{}
 	for i := range n {
@@ -219,7 +204,6 @@ func (r *rig) introduceProcesses(n *node) {
 			n.SetProcess(name, 1)
 		}
 	}
-	n.Leadership.CheckUpgrade()
 }
 
 // runInBackground begins a node's background work as a coordinator.

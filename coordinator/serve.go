@@ -57,17 +57,7 @@ func (c *Coordinator) OpenCopy(in quorum.Copy, to route.Answerer) ([]byte, route
 	if !ok {
 		return nil, nil
 	}
-	if to = (&revokingAnswerer{to, c.Leadership, in.From}); in.Kind == peer.KindApply {
-		return c.CountCopy(in.From, body, to)
-	}
-	return body, to
-}
-
-// TakeEarlyReply is [peer.Options.OnEarlyReply].
-func (c *Coordinator) TakeEarlyReply(node string, body []byte) {
-	if !c.TakeAdmission(body) {
-		c.Forwarder.TakeEarlyReply(node, body)
-	}
+	return body, &revokingAnswerer{to, c.Leadership, in.From}
 }
 
 // revokingAnswerer adds to an answer which terms of the asker are revoked.

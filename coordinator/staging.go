@@ -5,7 +5,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/txn"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file drives a [command.Staging].
@@ -14,9 +13,6 @@ const errStagingLost = command.Fault("TRYAGAIN a very large value was interrupte
 
 // runStaged runs a call whose new value is too large for one write.
 func (p *Pipeline) runStaged(ctx context.Context, c *command.Call) (command.Reply, error) {
-	if err := p.Env.RequireUpgraded(peer.VersionIntents, "restoring a key beyond --request-memory"); err != nil {
-		return command.Reply{}, err
-	}
 	steps := p.sibling()
 	switch value, err := c.NewValue(c, p.Env.Now().UnixMilli()); {
 	case err != nil:

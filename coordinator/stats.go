@@ -13,8 +13,7 @@ type Stats struct {
 	Uncertain uint64                        // operations that ended in *route.UncertainError
 	Hedges    uint64                        // hedged reads: further owners asked because one was late
 
-	LeasedReads  uint64 // keys that a slot's leader has read without a quorum
-	EarlyReplies uint64 // forwarded batches whose replies have not waited for the origin's vote
+	LeasedReads uint64 // keys that a slot's leader has read without a quorum
 
 	TxnAttempts uint64 // attempts of two-phase commits, scripts included
 	TxnCommits  uint64 // of those, the committed ones
@@ -63,7 +62,6 @@ func (c *Coordinator) Stats() Stats {
 		Uncertain:       q.Uncertain.Load() + f.Uncertain.Load(),
 		Hedges:          q.Hedges.Load() + f.Hedges.Load(),
 		LeasedReads:     q.LeasedReads.Load(),
-		EarlyReplies:    q.EarlyReplies.Load(),
 		TxnAttempts:     c.Attempts.Load(),
 		TxnCommits:      c.Commits.Load(),
 		JoinedPipelines: c.Merger().Counters.JoinedPipelines.Load(),

@@ -10,7 +10,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
@@ -30,17 +29,13 @@ const (
 )
 
 const (
-	errPartlyRemoved = command.Fault("UNCERTAIN only a part of the range is known to be removed: it is removed in steps, and one has failed with: ")
-	errLeftToLeader  = command.Fault("UNCERTAIN the command on a very large key has begun, and the cluster will finish it: this node has failed with: ")
-	errEndedEarly    = command.Fault("UNCERTAIN the command on a very large key has begun, but the key was flushed or changed in the meantime")
+	errLeftToLeader = command.Fault("UNCERTAIN the command on a very large key has begun, and the cluster will finish it: this node has failed with: ")
+	errEndedEarly   = command.Fault("UNCERTAIN the command on a very large key has begun, but the key was flushed or changed in the meantime")
 )
 
 // runInSteps runs a range removal that is too large for one write (command/step.go).
 func (p *Pipeline) runInSteps(ctx context.Context, c *command.Call) (command.Reply, error) {
 	steps := p.sibling()
-	if !p.Env.MayStore(peer.VersionIntents) {
-		return steps.runWithoutIntent(ctx, c)
-	}
 	replies, err := steps.Ask(ctx, c.BeginTrim())
 	if err != nil {
 		return command.Reply{}, err
@@ -66,21 +61,6 @@ func (p *Pipeline) finishTrim(ctx context.Context, k wire.Key, i version.Intent)
 		_, i = command.ParseTrimmed(&replies[0])
 	}
 	return i, nil
-}
-
-// runWithoutIntent runs a removal beside a node of 0.14.0. Other clients see its steps.
-func (p *Pipeline) runWithoutIntent(ctx context.Context, c *command.Call) (sum command.Reply, err error) {
-	for rest := c.Args; rest != nil; {
-		replies, err := p.Ask(ctx, c.StepRequest(rest))
-		if err != nil && !sum.IsNull() {
-			err = errPartlyRemoved + command.Fault(p.fault(err))
-		}
-		if err != nil {
-			return command.Reply{}, err
-		}
-		sum, rest = command.AddStep(&sum, &replies[0])
-	}
-	return sum, nil
 }
 
 // Finish returns once a key has no pending intent. If the intent stands still, Finish runs the rest of its command.

@@ -176,50 +176,46 @@ func (r *rig) halves(apart bool) {
 // idempotent ID. It adds no second entry, and a group gets the entry once.
 func TestRetryReplicatesUncertainEntry(t *testing.T) {
 	t.Parallel()
-	inBothProtocols(t, func(t *testing.T, opts Options) {
-		for _, length := range []int{1, 300} {
-			bubble(t, 3, opts, func(r *rig) {
-				do, owners := r.client(), r.list("s").Owners
-				leader, successor := r.nodes[owners[0]], r.nodes[owners[1]]
-				do(leader, "XGROUP CREATE s g 0 MKSTREAM")
-				const earlier = 200
-				for range earlier {
-					do(leader, "XADD s * e "+strings.Repeat("x", length))
-				}
-				do(leader, "XREADGROUP GROUP g c NOACK STREAMS s >")
-				r.calm()
+	for _, length := range []int{1, 300} {
+		bubble(t, 3, Options{}, func(r *rig) {
+			do, owners := r.client(), r.list("s").Owners
+			leader, successor := r.nodes[owners[0]], r.nodes[owners[1]]
+			do(leader, "XGROUP CREATE s g 0 MKSTREAM")
+			const earlier = 200
+			for range earlier {
+				do(leader, "XADD s * e "+strings.Repeat("x", length))
+			}
+			do(leader, "XREADGROUP GROUP g c NOACK STREAMS s >")
+			r.calm()
 
-				const message = "XADD s IDMP producer 1 * e v"
-				r.setFate(func(_, _ string, kind uint8) fate {
-					if leader.Leadership.HoldsWrites() { // the leader would settle a lost copy, and know that nothing is stored
-						return fate{loseRequest: kind == peer.KindSettle, loseReply: kind == peer.KindApply}
-					}
-					return fate{loseRequest: kind == peer.KindApply}
-				})
-				if got := do(leader, message); !strings.HasPrefix(got, "UNCERTAIN") {
-					t.Fatalf("the first attempt got %q", got)
-				}
-				r.setFate(nil)
-				id := streamID.FindString(do(leader, message))
-				r.setDown(leader.name, true)
-
-				if got := do(successor, "XLEN s"); got != fmt.Sprint(":", earlier+1) {
-					t.Errorf("without the leader, XLEN is %s", got)
-				}
-				if got := do(successor, "XREADGROUP GROUP g c STREAMS s >"); streamID.FindString(got) != id {
-					t.Errorf("the group got %q, want %s", got, id)
-				}
-				if got := do(successor, message); streamID.FindString(got) != id {
-					t.Errorf("the next retry got %q, want %s", got, id)
-				}
-				r.setDown(leader.name, false)
-				r.calm()
-				if got := do(leader, "XREADGROUP GROUP g c STREAMS s >"); streamID.MatchString(got) {
-					t.Errorf("the group got %q again", got)
-				}
+			const message = "XADD s IDMP producer 1 * e v"
+			r.setFate(func(_, _ string, kind uint8) fate {
+				// The leader would settle a lost copy, and know that nothing is stored.
+				return fate{loseRequest: kind == peer.KindSettle, loseReply: kind == peer.KindApply}
 			})
-		}
-	})
+			if got := do(leader, message); !strings.HasPrefix(got, "UNCERTAIN") {
+				t.Fatalf("the first attempt got %q", got)
+			}
+			r.setFate(nil)
+			id := streamID.FindString(do(leader, message))
+			r.setDown(leader.name, true)
+
+			if got := do(successor, "XLEN s"); got != fmt.Sprint(":", earlier+1) {
+				t.Errorf("without the leader, XLEN is %s", got)
+			}
+			if got := do(successor, "XREADGROUP GROUP g c STREAMS s >"); streamID.FindString(got) != id {
+				t.Errorf("the group got %q, want %s", got, id)
+			}
+			if got := do(successor, message); streamID.FindString(got) != id {
+				t.Errorf("the next retry got %q, want %s", got, id)
+			}
+			r.setDown(leader.name, false)
+			r.calm()
+			if got := do(leader, "XREADGROUP GROUP g c STREAMS s >"); streamID.MatchString(got) {
+				t.Errorf("the group got %q again", got)
+			}
+		})
+	}
 }
 
 // A short stream is never much longer than its approximate MAXLEN.

@@ -138,95 +138,47 @@ func TestSilentLinksAreNoRefusal(t *testing.T) {
 // uncertain, but only if the successor has updated its slot.
 func TestLateCopies(t *testing.T) {
 	t.Parallel()
-	inBothProtocols(t, func(t *testing.T, opts Options) {
-		direct := func(r *termRig) { r.fateOf(r.leader, overtaken, peer.KindApply) }
-		for name, c := range map[string]struct {
-			draw        drawFunc
-			delayCopies func(*termRig)
-		}{
-			"one phase":        {(*termRig).draw, direct},
-			"without a record": {(*termRig).drawWithoutRecord, direct},
-			"through a relay":  {(*termRig).draw, (*termRig).delayCopiesAtRelay},
-		} {
-			t.Run(name+"/updated slot", func(t *testing.T) {
-				withTermsAnd(t, 3, opts, func(r *termRig) {
-					c.delayCopies(r)
-					reply := r.begin(c.draw, r.leader)
-					r.whileAbsent(r.leader, func() { r.want("the successor's client", r.draw(r.second), ":2") })
-					code, _, _ := strings.Cut(<-reply, " ")
-					r.want("the old leader's client", code, r.byProtocol(":3", "UNCERTAIN"))
-				})
+	direct := func(r *termRig) { r.fateOf(r.leader, overtaken, peer.KindApply) }
+	for name, c := range map[string]struct {
+		draw        drawFunc
+		delayCopies func(*termRig)
+	}{
+		"one phase":        {(*termRig).draw, direct},
+		"without a record": {(*termRig).drawWithoutRecord, direct},
+		"through a relay":  {(*termRig).draw, (*termRig).delayCopiesAtRelay},
+	} {
+		t.Run(name+"/updated slot", func(t *testing.T) {
+			withTerms(t, 3, func(r *termRig) {
+				c.delayCopies(r)
+				reply := r.begin(c.draw, r.leader)
+				r.whileAbsent(r.leader, func() { r.want("the successor's client", r.draw(r.second), ":2") })
+				code, _, _ := strings.Cut(<-reply, " ")
+				r.want("the old leader's client", code, ":3")
 			})
-			t.Run(name+"/quiet slot", func(t *testing.T) {
-				withTermsAnd(t, 3, opts, func(r *termRig) {
-					c.delayCopies(r)
-					term, reply := r.leader.Leadership.Term(), r.begin(c.draw, r.leader)
-					r.whileAbsent(r.leader, func() { r.do(r.second, "INCR "+r.keyLedBy(r.second)) })
-					r.want("the old leader's client", <-reply, ":2")
-					if r.leader.Leadership.Term() == term {
-						r.t.Error("the answers to its copies have not ended the leader's term")
-					}
-					r.want("the next client", r.draw(r.second), ":3")
-				})
+		})
+		t.Run(name+"/quiet slot", func(t *testing.T) {
+			withTerms(t, 3, func(r *termRig) {
+				c.delayCopies(r)
+				term, reply := r.leader.Leadership.Term(), r.begin(c.draw, r.leader)
+				r.whileAbsent(r.leader, func() { r.do(r.second, "INCR "+r.keyLedBy(r.second)) })
+				r.want("the old leader's client", <-reply, ":2")
+				if r.leader.Leadership.Term() == term {
+					r.t.Error("the answers to its copies have not ended the leader's term")
+				}
+				r.want("the next client", r.draw(r.second), ":3")
 			})
-		}
-	})
+		})
+	}
 }
 
 // Rule 5: a leader that hears of its revocation by its read writes nothing, so its client is served.
 func TestReadEndsARevokedTerm(t *testing.T) {
 	t.Parallel()
-	inBothProtocols(t, func(t *testing.T, opts Options) {
-		withTermsAnd(t, 3, opts, func(r *termRig) {
-			r.idle()
-			r.whileAbsent(r.leader, func() { r.want("the successor's client", r.draw(r.second), ":2") })
-			r.want("the old leader's client", r.draw(r.leader), ":3")
-		})
+	withTerms(t, 3, func(r *termRig) {
+		r.idle()
+		r.whileAbsent(r.leader, func() { r.want("the successor's client", r.draw(r.second), ":2") })
+		r.want("the old leader's client", r.draw(r.leader), ":3")
 	})
-}
-
-// Rule 5: the uncertain update of a replaced leader does not take a lock from the client of its successor.
-func TestReplacedLeaderHidesNoLock(t *testing.T) {
-	t.Parallel()
-	const take = "set {t}lock old NX"
-	alone := func(r *termRig, n *node) string { return r.do(n, take) }
-	replaceLeader := func(r *termRig) {
-		r.whileAbsent(r.leader, func() { r.want("the successor's client", r.do(r.second, "SET {t}lock new NX"), "+OK") })
-	}
-	wantHolder := func(r *termRig, reply string) {
-		if !strings.HasPrefix(reply, "UNCERTAIN") && !strings.Contains(reply, "may or may not") {
-			r.t.Fatalf("the old leader has not written: %q", reply)
-		}
-		time.Sleep(time.Second)
-		r.want("a reader", r.do(r.third, "GET {t}lock"), "$3 new")
-	}
-	t.Run("long after its read", func(t *testing.T) {
-		withTermsAnd(t, 3, storeFirst, func(r *termRig) {
-			r.idle()
-			r.setFate(func(from, _ string, kind uint8) fate {
-				if from == r.leader.name && kind == peer.KindRead {
-					return fate{delayReply: overtaken.delay}
-				}
-				return fate{}
-			})
-			reply := r.begin(alone, r.leader)
-			replaceLeader(r)
-			wantHolder(r, <-reply)
-		})
-	})
-	for name, draw := range map[string]drawFunc{
-		"under a lease":                alone,
-		"in a commit under a lease":    func(r *termRig, n *node) string { return r.inTwoPhases(n, take) },
-		"after an edit under a lease":  func(r *termRig, n *node) string { return r.inOnePhase(n, "sadd {t}set a", take) },
-		"in a workspace under a lease": func(r *termRig, n *node) string { return r.transact(n, txn.Options{Workspace: true}, take) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			withTermsAnd(t, 3, storeFirst, func(r *termRig) {
-				replaceLeader(r)
-				wantHolder(r, draw(r, r.leader))
-			})
-		})
-	}
 }
 
 // A replaced leader stores nothing, so its client finds the lock taken.
@@ -249,17 +201,15 @@ func TestReplacedLeaderTakesNoLock(t *testing.T) {
 	}
 }
 
-// An edit does not take the time of a backdated write before it, or its collection's expiry would hide it.
-func TestBackdatingHidesNoEdit(t *testing.T) {
+// An edit shares the time of a write before it in its transaction, and that time is after its collection's expiry.
+func TestTransactionRevivesAnExpiredSet(t *testing.T) {
 	t.Parallel()
-	inBothProtocols(t, func(t *testing.T, opts Options) {
-		withTermsAnd(t, 3, opts, func(r *termRig) {
-			r.do(r.leader, "SADD {t}set old")
-			r.do(r.leader, "PEXPIRE {t}set 100")
-			time.Sleep(time.Second)
-			r.want("the transaction", r.inOnePhase(r.leader, "set {t}lock 1 NX", "sadd {t}set new"), ":1")
-			r.want("a reader", r.do(r.second, "SCARD {t}set"), ":1")
-		})
+	withTerms(t, 3, func(r *termRig) {
+		r.do(r.leader, "SADD {t}set old")
+		r.do(r.leader, "PEXPIRE {t}set 100")
+		time.Sleep(time.Second)
+		r.want("the transaction", r.inOnePhase(r.leader, "set {t}lock 1 NX", "sadd {t}set new"), ":1")
+		r.want("a reader", r.do(r.second, "SCARD {t}set"), ":1")
 	})
 }
 
@@ -440,38 +390,30 @@ func TestLoneNodeUpdatesAtW1(t *testing.T) {
 // The counters stay at 0 beside a cut link, and count one takeover however many slots it covers.
 func TestLeadershipCounters(t *testing.T) {
 	t.Parallel()
-	inBothProtocols(t, func(t *testing.T, opts Options) {
-		withTermsAnd(t, 3, opts, func(r *termRig) {
-			type counters struct{ takeovers, revokedTerms, unordered uint64 }
-			check := func(when string, want counters, commands ...string) {
-				for _, line := range commands {
-					r.do(r.second, line)
-				}
-				var got counters
-				for _, n := range r.nodes {
-					s := n.Stats()
-					got = counters{got.takeovers + s.Takeovers, got.revokedTerms + s.RevokedTerms, got.unordered + s.Unordered}
-				}
-				if got != want {
-					t.Errorf("%s: %+v, want %+v", when, got, want)
-				}
+	withTerms(t, 3, func(r *termRig) {
+		type counters struct{ takeovers, revokedTerms, unordered uint64 }
+		check := func(when string, want counters, commands ...string) {
+			for _, line := range commands {
+				r.do(r.second, line)
 			}
-			get, set, incr := "GET "+ticket, "SET "+stub+" 1", "INCR "+ticket
-			check("without a fault", counters{}, get, set, incr)
-			r.cut(r.second.name, r.leader.name, true)
-			r.cut(r.leader.name, r.second.name, true)
-			time.Sleep(time.Second)
-			check("beside a cut link", counters{}, get, set, incr)
-			r.crash(r.leader)
-			time.Sleep(time.Second)
-			if r.second.Leadership.HoldsWrites() { // no command goes ahead without a leader
-				check("after the takeover", counters{1, 1, 0}, get, set, incr, "INCR "+r.keyLedBy(r.second))
-				return
+			var got counters
+			for _, n := range r.nodes {
+				s := n.Stats()
+				got = counters{got.takeovers + s.Takeovers, got.revokedTerms + s.RevokedTerms, got.unordered + s.Unordered}
 			}
-			check("before the takeover", counters{unordered: 1}, get)
-			check("after a write around the lease", counters{0, 1, 2}, set)
-			check("after the takeover", counters{1, 1, 2}, incr, "INCR "+r.keyLedBy(r.second), get, set)
-		})
+			if got != want {
+				t.Errorf("%s: %+v, want %+v", when, got, want)
+			}
+		}
+		get, set, incr := "GET "+ticket, "SET "+stub+" 1", "INCR "+ticket
+		check("without a fault", counters{}, get, set, incr)
+		r.cut(r.second.name, r.leader.name, true)
+		r.cut(r.leader.name, r.second.name, true)
+		time.Sleep(time.Second)
+		check("beside a cut link", counters{}, get, set, incr)
+		r.crash(r.leader)
+		time.Sleep(time.Second)
+		check("after the takeover", counters{1, 1, 0}, get, set, incr, "INCR "+r.keyLedBy(r.second))
 	})
 }
 
@@ -526,45 +468,43 @@ func TestTwoNodesStoreRecordTogether(t *testing.T) {
 // node of its revocation, so the copy does not complete a quorum unnoticed.
 func TestSuccessorReadsFromSkippedNode(t *testing.T) {
 	t.Parallel()
-	inBothProtocols(t, func(t *testing.T, opts Options) {
-		for _, leads := range []bool{false, true} {
-			t.Run(fmt.Sprint("coordinator leads=", leads), func(t *testing.T) {
-				withTermsAnd(t, 3, opts, func(r *termRig) {
-					skipped, bystander := r.third, r.leader
-					if leads {
-						skipped, bystander = r.leader, r.third
-					}
-					holdUpCopies := func() {
-						r.stallLane(skipped, overtaken.delay)
-						r.setFate(func(from, to string, kind uint8) fate {
-							if from == skipped.name && to == r.second.name {
-								return overtaken
-							}
-							return fate{}
-						})
-					}
-					reply := r.begin(func(r *termRig, n *node) string { return r.drawLocked(n, holdUpCopies) }, skipped)
-					r.second.Degrade(bystander.name, command.ErrSlowDisk) // so the second owner leads, and reads from the third node
-
-					var number string
-					w := r.watcher(r.second)
-					err := w.Transact(context.Background(), txn.Options{}, func(*txn.Txn) (err error) {
-						r.whileAbsent(skipped, func() { _, err = w.Ask(context.Background(), requestOf("get", stub)) })
-						if err == nil {
-							number, err = w.increment(ticket)
+	for _, leads := range []bool{false, true} {
+		t.Run(fmt.Sprint("coordinator leads=", leads), func(t *testing.T) {
+			withTerms(t, 3, func(r *termRig) {
+				skipped, bystander := r.third, r.leader
+				if leads {
+					skipped, bystander = r.leader, r.third
+				}
+				holdUpCopies := func() {
+					r.stallLane(skipped, overtaken.delay)
+					r.setFate(func(from, to string, kind uint8) fate {
+						if from == skipped.name && to == r.second.name {
+							return overtaken
 						}
-						return err
+						return fate{}
 					})
-					want := [2]string{":2 <nil>", txn.ErrUncertain.Error()}
-					if leads && skipped.Leadership.HoldsWrites() { // the bystander has admitted the copy, and spreads it before the takeover
-						want = [2]string{":3 <nil>", ":2"}
+				}
+				reply := r.begin(func(r *termRig, n *node) string { return r.drawLocked(n, holdUpCopies) }, skipped)
+				r.second.Degrade(bystander.name, command.ErrSlowDisk) // so the second owner leads, and reads from the third node
+
+				var number string
+				w := r.watcher(r.second)
+				err := w.Transact(context.Background(), txn.Options{}, func(*txn.Txn) (err error) {
+					r.whileAbsent(skipped, func() { _, err = w.Ask(context.Background(), requestOf("get", stub)) })
+					if err == nil {
+						number, err = w.increment(ticket)
 					}
-					r.want("the successor's client", fmt.Sprint(number, " ", err), want[0])
-					r.want("the skipped node's client", <-reply, want[1])
+					return err
 				})
+				want := [2]string{":2 <nil>", txn.ErrUncertain.Error()}
+				if leads { // the bystander has admitted the copy, and spreads it before the takeover
+					want = [2]string{":3 <nil>", ":2"}
+				}
+				r.want("the successor's client", fmt.Sprint(number, " ", err), want[0])
+				r.want("the skipped node's client", <-reply, want[1])
 			})
-		}
-	})
+		})
+	}
 }
 
 // The members run their takeovers without a node that has left. So that node ends its commits before, and begins no more.
@@ -670,19 +610,17 @@ func TestOutdatedRoute(t *testing.T) {
 // A coordinator that the leader suspects loses its locks with their lease, although its renewals still arrive.
 func TestSuspectedCoordinatorRenewsInVain(t *testing.T) {
 	t.Parallel()
-	inBothProtocols(t, func(t *testing.T, opts Options) {
-		withTermsAnd(t, 3, opts, func(r *termRig) {
-			reply := r.drawLocked(r.third, func() {
-				r.whileAbsent(r.third, func() {
-					began := time.Now()
-					r.want("the leader's client", r.draw(r.leader), ":2")
-					if took := time.Since(began); took > txn.LockLease*5/4 {
-						r.t.Errorf("it has waited for %v", took)
-					}
-				})
+	withTerms(t, 3, func(r *termRig) {
+		reply := r.drawLocked(r.third, func() {
+			r.whileAbsent(r.third, func() {
+				began := time.Now()
+				r.want("the leader's client", r.draw(r.leader), ":2")
+				if took := time.Since(began); took > txn.LockLease*5/4 {
+					r.t.Errorf("it has waited for %v", took)
+				}
 			})
-			r.want("the transaction", reply, r.byProtocol(txn.ErrUncertain.Error(), ":3")) // its locks have ended before their lease
-			r.wantAtAllOwners(ticket, r.byProtocol("2", "3"))
 		})
+		r.want("the transaction", reply, txn.ErrUncertain.Error()) // its locks have ended before their lease
+		r.wantAtAllOwners(ticket, "2")
 	})
 }

@@ -233,7 +233,6 @@ func describeRequest(kind uint8, body []byte) (string, func(answer []byte) strin
 		return describeRequest(peer.KindCommitRecord, record)
 	case peer.KindApply:
 		stamp, plain := wire.CutStamp(slices.Clone(body))
-		plain, _ = wire.CutTag(plain)
 		cells, _, err := wire.DecodeApplyFor(plain)
 		if stamp != nil {
 			return "Admit " + describeCells(mustDecode(cells, err)), ok

@@ -199,22 +199,20 @@ func TestValidationReadsAQuorum(t *testing.T) {
 // A script ends although another owner writes its key all the time: it then uses that key at its leader.
 func TestScriptOnAKeyThatKeepsChanging(t *testing.T) {
 	t.Parallel()
-	inBothProtocols(t, func(t *testing.T, opts Options) {
-		bubble(t, 3, opts, func(r *rig) {
-			do := r.client()
-			_, second, third := r.ownersOf("k")
-			writes := 0
-			runs := r.script(second, func(call caller) {
-				call("GET k")
-				writes++
-				do(third, fmt.Sprint("SET k ", "v", writes))
-				time.Sleep(10 * time.Millisecond)
-				call("INCR runs")
-			})
-			if counted := r.number(second, "runs"); runs > 3 || counted != 1 {
-				t.Errorf("%d runs, of which %d count", runs, counted)
-			}
+	bubble(t, 3, Options{}, func(r *rig) {
+		do := r.client()
+		_, second, third := r.ownersOf("k")
+		writes := 0
+		runs := r.script(second, func(call caller) {
+			call("GET k")
+			writes++
+			do(third, fmt.Sprint("SET k ", "v", writes))
+			time.Sleep(10 * time.Millisecond)
+			call("INCR runs")
 		})
+		if counted := r.number(second, "runs"); runs > 3 || counted != 1 {
+			t.Errorf("%d runs, of which %d count", runs, counted)
+		}
 	})
 }
 

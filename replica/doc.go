@@ -59,7 +59,6 @@
 //	merkle                     the Merkle tree for anti-entropy, and the key counts
 //	cache                      the cell cache
 //	hint, recent, changefeed   accounts of hints, the log of recent deltas, the change feed
-//	unconfirmed                the one-phase commits that no second node holds yet, beside nodes of release 0.14
 //	pin                        the keys whose tombstones must stay, as an old copy may exist
 //	escape                     the keys of which other nodes than their owners may have copies
 //	damage, disktime, panics   corrupt rows, disk latency, containment of panics

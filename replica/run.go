@@ -129,7 +129,7 @@ func New(o Options) *Replica {
 	r.Scanner, r.mortal = scan.New(r.Tree, r.collections), tombstones.New(r)
 	r.server = serve.New(serve.Options{
 		Replica: forPeers{r}, Store: o.Store, Tree: r.Tree, Scanner: r.Scanner, Damage: r.damage, ErrorCode: errorCode,
-		Unconfirmed: &r.Unconfirmed, Pace: o.Pace, Log: o.Logger, Panics: o.Panics, Knobs: &r.Knobs,
+		Pace: o.Pace, Log: o.Logger, Panics: o.Panics, Knobs: &r.Knobs,
 	})
 	r.siblings = &siblings.Tracker{Limit: r.maxSiblings, Read: r.GetProjection, Now: r.now}
 	r.bigKeys = bigkeys.New(bigkeys.Options{Store: o.Store, Head: r.GetShallow, Throttle: r.server.Throttle, Now: r.now, Log: o.Logger})

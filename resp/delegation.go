@@ -72,7 +72,7 @@ func (b *batch) delegateJobs(jobs []*script.Job) bool {
 
 // RunDelegated runs another node's request, and returns the response. If ok is false, it has done nothing. After a panic
 // the response is empty.
-func (s *Server) RunDelegated(ctx context.Context, body []byte, knowsCauses bool) (response []byte, ok bool) {
+func (s *Server) RunDelegated(ctx context.Context, body []byte) (response []byte, ok bool) {
 	req, ok := delegate.DecodeRequest(body)
 	user := s.Logins.Refresh().Lookup(req.User)
 	if !ok || user == nil || user.Digest() != req.UserDigest {
@@ -98,9 +98,9 @@ func (s *Server) RunDelegated(ctx context.Context, body []byte, knowsCauses bool
 		b.hooked, b.Command = false, commands[0].Command
 		if req.Hot != nil {
 			b.Keys.Share.Table = nil // a flush is waiting for the share at the client's node
-			response = s.scripts.RunDelegated(&b.Caller, &req, commands, knowsCauses).Encode()
+			response = s.scripts.RunDelegated(&b.Caller, &req, commands).Encode()
 		} else {
-			replies := b.runDelegated(&req, commands, knowsCauses)
+			replies := b.runDelegated(&req, commands)
 			response = new(delegate.Response{Replies: replies, SawSecret: b.ScriptSawSecret}).Encode()
 		}
 		s.Counters.AddBatch(b.Now, 0, 0, b.Keys.Found, b.Keys.Missed)
@@ -111,11 +111,11 @@ func (s *Server) RunDelegated(ctx context.Context, body []byte, knowsCauses bool
 	return response, true
 }
 
-func (b *batch) runDelegated(req *delegate.Request, commands []dispatch.Invocation, knowsCauses bool) (replies [][]byte) {
+func (b *batch) runDelegated(req *delegate.Request, commands []dispatch.Invocation) (replies [][]byte) {
 	defer b.Reset()
 	defer b.Keys.Share.Release()
 	add := func(reply command.Reply) {
-		replies = append(replies, command.EncodeReply(reply.Bytes(), reply.Cause(), knowsCauses))
+		replies = append(replies, command.EncodeReply(reply.Bytes(), reply.Cause()))
 	}
 	if req.IsMulti {
 		b.appendReply(b.runMulti(commands, req.Watched))

@@ -271,6 +271,8 @@ func (n *fakeNode) Forward(ctx context.Context, node string, x *forward.Exec) {
 
 func (n *fakeNode) MayBeBulk(wire.Key) bool { return false }
 
+func (n *fakeNode) StoresFirst(route.Quorum, uint16) bool { return false }
+
 func (n *fakeNode) GivesReceipts(route.Quorum) bool { return true }
 
 func (n *fakeNode) Ejection() outlier.Ejection { return outlier.Ejection{} }
@@ -345,7 +347,6 @@ func (fakeTwoPhase) MinterOf(context.Context, uint16) (replica.Minter, error) {
 
 func (n *fakeNode) MayDropExpired(wire.Key) bool                    { return false }
 func (n *fakeNode) NewWorkspace(context.Context) *replica.Workspace { return nil }
-func (n *fakeNode) WorkspaceTime(wire.Key) hlc.Timestamp            { return 0 }
 func (n *fakeNode) KeyAge(wire.Key) time.Duration                   { return 0 }
 func (n *fakeNode) CausalTime() time.Time                           { return n.server.Now() }
 func (n *fakeNode) CatchUp(context.Context, []wire.Key)             {}
@@ -498,7 +499,6 @@ func (n *fakeNode) HasEnded(string) bool       { return false }
 func (n *fakeNode) Reaches(member string) bool { return !n.member(member).silent.Load() }
 
 func (n *fakeNode) Connection(string) int64 { return 1 }
-func (n *fakeNode) Resends(string) bool     { return false }
 func (n *fakeNode) IsPrompt(string) bool    { return true }
 func (n *fakeNode) MayBeBypassed() bool     { return false }
 

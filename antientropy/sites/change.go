@@ -9,7 +9,6 @@ import (
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Change is a change of sites that an operator requests.
@@ -67,8 +66,7 @@ func (s *Sites) Change(c Change) (string, error) {
 	}
 	for _, e := range p.events {
 		e.Of = cmp.Or(e.Of, new(ring.SiteEvent))
-		if e.Kind == ring.AddSite && s.opts.Gate.Upgraded(peer.VersionAdmission) {
-			s.opts.Gate.Require(peer.VersionAdmission)
+		if e.Kind == ring.AddSite {
 			e.Of.Step = ring.Admitted
 		}
 		if err := s.add(e); err != nil {

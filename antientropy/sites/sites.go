@@ -16,7 +16,6 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
-	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -31,7 +30,6 @@ type Options struct {
 	Steady       bool // a catch-up does not yield to clients' writes
 
 	Mesh         *mesh.Mesh
-	Gate         *upgrade.Gate
 	Store        *storage.Store
 	Replica      *replica.Replica
 	Coordinator  *coordinator.Coordinator

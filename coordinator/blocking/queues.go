@@ -14,7 +14,6 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
@@ -241,17 +240,8 @@ func (w *Queues) onTick() {
 	}
 }
 
-// sendHeartbeats tells the leaders that this node's clients still wait. A leader of the previous release does not
-// learn from an update that a client is held back, so such clients poll it.
-func (w *Queues) sendHeartbeats() {
-	updates := w.clients.TakeUpdates(true)
-	w.sendUpdates(updates)
-	for _, u := range updates {
-		if u.To != w.router.Self() && w.peers.Up(u.To) && !w.peers.Speaks(u.To, peer.VersionHeldClients) {
-			w.clients.WakeHeldAt(u.To)
-		}
-	}
-}
+// sendHeartbeats tells the leaders that this node's clients still wait.
+func (w *Queues) sendHeartbeats() { w.sendUpdates(w.clients.TakeUpdates(true)) }
 
 // followRouting moves this node's clients to their new leaders, if any may have changed.
 func (w *Queues) followRouting() {

@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -25,16 +24,6 @@ func (tx *Tx) Carry() version.Carried {
 func (tx *Tx) PutSiblings(siblings version.Carried) {
 	newest := siblings.Newest()
 	tx.Apply(replica.Change{Kind: replica.Put, Value: newest.Value, Expiry: newest.Expiry, Siblings: siblings})
-}
-
-// CheckCarried refuses to send the siblings of a string or of fields to another node, while any member cannot read
-// them. A value of DPUT has its mark only if none is left, whether or not this node has heard of that.
-func (env *Env) CheckCarried(ofString version.Carried, fields []version.FieldChange) error {
-	isUnmarked := func(c version.Carried) bool { return c != nil && !c.HasKept() }
-	if isUnmarked(ofString) || slices.ContainsFunc(fields, func(f version.FieldChange) bool { return isUnmarked(f.Siblings) }) {
-		return env.CheckUpgraded(peer.VersionSiblings, "copying a key with siblings to another hash slot, or in pages,")
-	}
-	return nil
 }
 
 // FieldArg returns the argument that follows a field's name and value in a step: its expiry, and after a space its
@@ -66,4 +55,19 @@ func parseCarried(arg []byte) (version.Carried, error) {
 		return siblings, nil
 	}
 	return nil, ErrSyntax
+}
+
+// parseFields parses the fields of a [Page].
+func parseFields(args [][]byte) (fields []version.FieldChange, _ error) {
+	if len(args)%3 != 0 {
+		return nil, ErrSyntax
+	}
+	for f := range slices.Chunk(args, 3) {
+		field := version.FieldChange{Name: f[0], Value: append([]byte{}, f[1]...)}
+		if parseFieldArg(&field, f[2]) != nil || field.Expiry < 0 {
+			return nil, ErrSyntax
+		}
+		fields = append(fields, field)
+	}
+	return fields, nil
 }

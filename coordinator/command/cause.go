@@ -112,15 +112,15 @@ func IsReply(err error) bool {
 }
 
 // Between nodes, the text of an error and an error reply follow the bytes causeMark and cause 1. No reply begins with
-// causeMark, so the others stay as they are. knowsCauses says that the receiver speaks [peer.VersionCauses].
+// causeMark, so the others stay as they are.
 const causeMark = 0
 
 // Encode returns the failure for another node.
-func (f Failure) Encode(knowsCauses bool) []byte {
+func (f Failure) Encode() []byte {
 	if f.Text == "" {
 		return nil
 	}
-	return withCause(f.Cause, []byte(f.Text), knowsCauses)
+	return withCause(f.Cause, []byte(f.Text))
 }
 
 // DecodeFailure undoes [Failure.Encode].
@@ -133,11 +133,11 @@ func DecodeFailure(b []byte) Failure {
 }
 
 // EncodeReply returns a RESP reply for another node. cause is that of an error reply.
-func EncodeReply(reply []byte, cause peer.Code, knowsCauses bool) []byte {
+func EncodeReply(reply []byte, cause peer.Code) []byte {
 	if len(reply) == 0 || reply[0] != '-' {
 		return reply
 	}
-	return withCause(cause, reply, knowsCauses)
+	return withCause(cause, reply)
 }
 
 // DecodeReply undoes EncodeReply. The reply aliases b.
@@ -148,16 +148,13 @@ func DecodeReply(b []byte) (cause peer.Code, reply []byte) {
 	return cutCause(b)
 }
 
-func withCause(cause peer.Code, text []byte, knowsCauses bool) []byte {
-	if !knowsCauses {
-		return text
-	}
+func withCause(cause peer.Code, text []byte) []byte {
 	return append([]byte{causeMark, byte(cause)}, text...)
 }
 
 func cutCause(b []byte) (cause peer.Code, text []byte) {
 	if len(b) < 2 || b[0] != causeMark {
-		return causeOfOldText(b), b
+		return 0, b
 	}
 	return peer.Code(b[1]), b[2:]
 }

@@ -33,12 +33,12 @@ func TestCausesCrossNodes(t *testing.T) {
 func receivedForms(t *testing.T, f Failure) []error {
 	t.Helper()
 	sent := proto.AppendError(nil, f.Text)
-	reply := EncodedWithCause(DecodeReply(EncodeReply(sent, f.Cause, true)))
+	reply := EncodedWithCause(DecodeReply(EncodeReply(sent, f.Cause)))
 	decoded, err := reply.Decoded()
 	if got := reply.Append(nil, proto.RESP2); err != nil || !bytes.Equal(got, sent) {
 		t.Errorf("the client gets %q (%v), want %q", got, err, sent)
 	}
-	return []error{DecodeFailure(f.Encode(true)).Err(), reply.Err(), decoded.Err()}
+	return []error{DecodeFailure(f.Encode()).Err(), reply.Err(), decoded.Err()}
 }
 
 // A later release may have more causes.
@@ -54,7 +54,7 @@ func TestUnknownCauseIsNone(t *testing.T) {
 func TestOtherRepliesCrossUnchanged(t *testing.T) {
 	for _, sent := range [][]byte{nil, []byte("+OK\r\n"), []byte("$9\r\ndisk full\r\n"), []byte("\x01an outcome")} {
 		allocs := testing.AllocsPerRun(10, func() {
-			encoded := EncodeReply(sent, peer.CodeRefused, true)
+			encoded := EncodeReply(sent, peer.CodeRefused)
 			cause, got := DecodeReply(encoded)
 			if reply := EncodedWithCause(cause, got); cause != 0 || reply.Err() != nil || !bytes.Equal(encoded, sent) || !bytes.Equal(got, sent) {
 				t.Errorf("%q arrives as %q, with the cause %d", sent, got, cause)

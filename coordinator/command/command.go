@@ -79,7 +79,7 @@ type Command struct {
 	OneElementArity int
 	// Replaces names the key that a multi-key command overwrites. Only its head is loaded.
 	Replaces Target
-	// CopiesKey marks a command that copies all of a key, which may take long, or is a [Fill].
+	// CopiesKey marks a command that copies all of a key, which may take long.
 	CopiesKey bool
 	// KeepsSource marks such a command that does not delete the key which it has copied.
 	KeepsSource bool

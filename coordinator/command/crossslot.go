@@ -61,13 +61,6 @@ func (l *deferredWrite) Number() int64             { return 0 }
 func (l *deferredWrite) Written() *version.Version { return nil }
 
 func (l *deferredWrite) Change(c replica.Change) error {
-	var fields []version.FieldChange
-	if c.Edit != nil {
-		fields = c.Edit.Changes
-	}
-	if err := l.a.call.Env.CheckCarried(c.Siblings, fields); err != nil {
-		return err
-	}
 	l.change = c
 	l.a.changes = append(l.a.changes, *l)
 	return nil

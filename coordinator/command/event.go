@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -127,12 +126,12 @@ func ExpiredEvent(key wire.Key, at int64) wire.Event {
 }
 
 // publishExpiry queues in to the event of an expired key that the command has written, after which nobody could notice the
-// expiry. The slot's leader drops the event if it has sent it before (package keyspace), which an older leader would not.
+// expiry. The slot's leader drops the event if it has sent it before (package keyspace).
 func (c *Call) publishExpiry(tx *Tx, to eventSink, key wire.Key) {
 	if to == nil || !tx.wrote || tx.err != nil || !c.announcesExpiry() {
 		return
 	}
-	if at := tx.cell.KeyEnd(); version.LongAgo < at && at <= tx.Now && c.Env.Upgraded(peer.VersionTxnTime) {
+	if at := tx.cell.KeyEnd(); version.LongAgo < at && at <= tx.Now {
 		to.Emit(ExpiredEvent(key, at))
 	}
 }

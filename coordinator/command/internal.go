@@ -32,9 +32,6 @@ const (
 	Store   = "dynaring.store"
 	Mark    = "dynaring.mark"
 
-	// Fill is what 0.14.0 sends in place of Store and Mark.
-	Fill = "dynaring.fill"
-
 	// A step of FLUSHDB and FLUSHALL, beside those in flush.go.
 	Drop = "dynaring.drop"
 
@@ -43,8 +40,7 @@ const (
 	LastID      = "dynaring.lastid"
 	LongestIdle = "dynaring.longestidle"
 
-	// Steps of a range removal or a DEL (step.go).
-	Step  = "dynaring.step"
+	// A step of a DEL (step.go).
 	Drain = "dynaring.drain"
 
 	// The step of package activeexpiry.
@@ -80,10 +76,6 @@ var internalCommands = []Command{
 	{
 		Spec: spec.Spec{Name: Change, Arity: -4}, Internal: true,
 		Class: RMW, MayGrow: true, Parse: parseChange, Handler: change, Event: eventOfChange,
-	},
-	{
-		Spec: spec.Spec{Name: Step, Arity: -4}, Internal: true,
-		Class: RMW, Needs: headFirst, NeedsBytes: NoBytes, Handler: step, publishesNothing: true,
 	},
 	{
 		Spec: spec.Spec{Name: Inspect, Arity: 2}, Internal: true,

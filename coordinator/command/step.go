@@ -2,7 +2,6 @@ package command
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/storage/version"
@@ -12,8 +11,8 @@ import (
 //
 // The command first runs like any other. If it would load more than one step may, its lane defers
 // it, and the client's node runs it as a series of [Trim] commands, each of which is one write. They
-// keep the rest of the command in the key's intent (intent.go). Beside a node of 0.14.0 the steps are [Step]
-// commands, which have none. A transaction cannot be deferred, so there the command stays one write.
+// keep the rest of the command in the key's intent (intent.go). A transaction cannot be deferred, so there
+// the command stays one write.
 
 const (
 	// MaxStep is the most elements that one step removes.
@@ -39,42 +38,6 @@ func (env *Env) BytesPerPage() int { return env.BytesPerStep() / 8 }
 // mayGoInSteps reports whether the client's node runs the call in steps if it is deferred.
 func (c *Call) mayGoInSteps() bool {
 	return c.StepHandler != nil && c.MayDefer && c.SlotTxn == nil
-}
-
-// StepRequest returns the request for the next step of a command on the call's key.
-func (c *Call) StepRequest(command [][]byte) Request {
-	return Request{c.DB, slices.Concat([][]byte{[]byte(Step), c.Key.Key}, command)}
-}
-
-// AddStep adds the reply to a [Step] to the replies of the earlier steps, which are null at first. Counts
-// add up, and of other replies the first one holds. rest is as in [StepHandler].
-func AddStep(earlier, step *Reply) (sum Reply, rest [][]byte) {
-	if sum = step.list[0]; !earlier.IsNull() {
-		sum = *earlier
-	}
-	if earlier.kind == integer {
-		sum.n += step.list[0].n
-	}
-	for i := range step.list[1:] {
-		rest = append(rest, step.list[1+i].b)
-	}
-	return sum, rest
-}
-
-// step handles [Step], whose arguments are a key and a command on it. It answers that command's reply,
-// followed by the arguments of the command for the next step.
-func step(tx *Tx, c *Call) Reply {
-	removal, err := c.parseRemoval(c.Args[2:])
-	if err != nil {
-		return tx.Fail(err)
-	}
-	reply, rest := removal.removeSome(tx)
-	removal.publishOwnEvents(tx)
-	list := []Reply{reply}
-	for _, arg := range rest {
-		list = append(list, Bulk(arg))
-	}
-	return Array(list...)
 }
 
 // parseRemoval returns the call of a command with a StepHandler on c's key.

@@ -138,9 +138,9 @@ func (r *openReply) handOver(c chunk) error {
 }
 
 // ServeChunk answers a peer.KindChunk request. It never blocks.
-func (fw *Forwarder) ServeChunk(body []byte, from route.Asker) { fw.chunks.serve(body, from) }
+func (fw *Forwarder) ServeChunk(body []byte, from route.Answerer) { fw.chunks.serve(body, from) }
 
-func (s *chunkServer) serve(body []byte, from route.Asker) {
+func (s *chunkServer) serve(body []byte, from route.Answerer) {
 	if len(body) != chunkRequestSize || body[0] > opClose {
 		from.Fail(peer.CodeMalformed, wire.ErrMalformed.Error())
 		return
@@ -167,7 +167,7 @@ func (s *chunkServer) serve(body []byte, from route.Asker) {
 }
 
 // pull answers the n-th pull of a reply.
-func (s *chunkServer) pull(r *openReply, n uint64, from route.Asker) {
+func (s *chunkServer) pull(r *openReply, n uint64, from route.Answerer) {
 	if n == 0 {
 		close(r.begin)
 	}
@@ -185,7 +185,7 @@ func (s *chunkServer) pull(r *openReply, n uint64, from route.Asker) {
 			s.log.Error("a large reply for another node failed", "err", c.err)
 		}
 		failure := command.Failure{Cause: route.CauseOf(c.err), Text: text}
-		from.Fail(codeReplyFault, string(failure.Encode(from.Speaks(peer.VersionCauses))))
+		from.Fail(codeReplyFault, string(failure.Encode()))
 	case <-poll.C:
 		from.Reply([]byte{0})
 	case <-r.ctx.Done():

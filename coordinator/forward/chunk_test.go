@@ -21,27 +21,22 @@ func TestChunkedReplyKeepsItsCause(t *testing.T) {
 		budget.Refusal{Need: 2, Limit: 1}: budget.ErrRefused,
 		storage.ErrClosed:                 command.ErrNodeFailed,
 	} {
-		for _, version := range []peer.Version{peer.VersionCauses - 1, peer.VersionCauses} {
-			synctest.Test(t, func(t *testing.T) {
-				server := &chunkServer{log: slog.New(slog.DiscardHandler)}
-				defer server.close()
-				id, err := server.add(failingReply{failure})
-				if err != nil {
-					t.Fatal(err)
-				}
-				link := &chunkLink{server: server, version: version}
-				reply := openRemote(link, "owner", id)
-				defer reply.endLease()
+		synctest.Test(t, func(t *testing.T) {
+			server := &chunkServer{log: slog.New(slog.DiscardHandler)}
+			defer server.close()
+			id, err := server.add(failingReply{failure})
+			if err != nil {
+				t.Fatal(err)
+			}
+			link := &chunkLink{server: server}
+			reply := openRemote(link, "owner", id)
+			defer reply.endLease()
 
-				text, _ := route.Fault(failure, nil)
-				if _, err := reply.WriteTo(io.Discard); !errors.Is(err, cause) || err.Error() != text {
-					t.Errorf("in version %d, %q becomes %#v", version, text, err)
-				}
-				if isPlain := link.failure == text; isPlain != (version < peer.VersionCauses) {
-					t.Errorf("version %d is sent %q", version, link.failure)
-				}
-			})
-		}
+			text, _ := route.Fault(failure, nil)
+			if _, err := reply.WriteTo(io.Discard); !errors.Is(err, cause) || err.Error() != text {
+				t.Errorf("%q becomes %#v", text, err)
+			}
+		})
 	}
 }
 
@@ -53,23 +48,9 @@ func (r failingReply) Close() error                     { return nil }
 // chunkLink connects an origin to an owner's chunkServer.
 type chunkLink struct {
 	route.Peers
-	server  *chunkServer
-	version peer.Version
-	failure string // the last that was sent
+	server *chunkServer
 }
 
 func (l *chunkLink) Call(_ string, _ peer.Class, _ uint8, body []byte, _ time.Time, done func(peer.Reply)) {
-	l.server.serve(body, answerInVersion{version: l.version, answer: func(r peer.Reply) {
-		if remote, ok := errors.AsType[*peer.RemoteError](r.Err); ok {
-			l.failure = remote.Text
-		}
-		done(r)
-	}})
+	l.server.serve(body, answer(done))
 }
-
-type answerInVersion struct {
-	answer
-	version peer.Version
-}
-
-func (a answerInVersion) Speaks(v peer.Version) bool { return a.version >= v }

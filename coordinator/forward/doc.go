@@ -9,10 +9,6 @@
 //	exec.go          [Exec] and its wire format
 //	chunk_server.go  replies too large for one message, which chunk_client.go pulls
 //
-// Two files serve only the protocol of release 0.14, until all members are upgraded: fence.go repeats a SET whose leader is lost,
-// and early.go lets an origin count its own copy.
-//
 // A forwarded command is never forwarded again. A write that may have started on some node is sent a second time only once
-// settling has shown that its first run can never commit (invariant: exactly once), or under a fence. The package does not know
-// what any command does.
+// settling has shown that its first run can never commit (invariant: exactly once). The package does not know what any command does.
 package forward

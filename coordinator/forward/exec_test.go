@@ -30,7 +30,7 @@ func drawExec(t *rapid.T) *Exec {
 		Shared: rapid.Bool().Draw(t, "shared"),
 	}
 	if x.HasTerms = rapid.Bool().Draw(t, "has terms"); x.HasTerms {
-		x.Revoked, x.Tag = leadership.Term(rapid.Uint64().Draw(t, "revoked")), rapid.Uint64().Draw(t, "tag")
+		x.Revoked = leadership.Term(rapid.Uint64().Draw(t, "revoked"))
 	}
 	bytes := rapid.SliceOfN(rapid.Byte(), 0, 40)
 	if rapid.Bool().Draw(t, "is a request") {
@@ -71,7 +71,7 @@ func TestExecCodec(t *testing.T) {
 		if err != nil || left != 1500*time.Microsecond || got.Proto != x.Proto || got.Quorum != x.Quorum || got.Shared != x.Shared {
 			t.Fatal(left, err, got)
 		}
-		if got.HasTerms != x.HasTerms || got.Revoked != x.Revoked || got.Tag != x.Tag || !reflect.DeepEqual(got.Request, x.Request) {
+		if got.HasTerms != x.HasTerms || got.Revoked != x.Revoked || !reflect.DeepEqual(got.Request, x.Request) {
 			t.Fatal(got, x)
 		}
 		if len(got.Commands) != len(index) {
@@ -82,7 +82,7 @@ func TestExecCodec(t *testing.T) {
 			if a.Slot != b.Slot || a.DB != b.DB || a.Class != b.Class || len(a.Args) != len(b.Args) {
 				t.Fatal(a, b)
 			}
-			if a.HasReceipt != (b.HasReceipt && !x.Request.IsZero()) { // release 0.14 does not know the flag
+			if a.HasReceipt != (b.HasReceipt && !x.Request.IsZero()) {
 				t.Fatal(a, b)
 			}
 			for j := range a.Args {

@@ -39,7 +39,6 @@ type Forwarder struct {
 	leadership *driver.Node
 	quorums    *quorum.Quorums
 
-	ballots ballots
 	queue   jobQueue
 	chunks  chunkServer
 	drivers sync.Pool // of drivers; not global, because they belong to the synctest bubble of one test
@@ -49,7 +48,6 @@ type Forwarder struct {
 func New(opts Options, router *route.Router, r *replica.Replica) *Forwarder {
 	fw := &Forwarder{opts: opts, router: router, peers: router.Peers(), replica: r}
 	fw.queue.init()
-	fw.ballots.init()
 	fw.chunks.log, fw.chunks.panics = opts.Logger, opts.Panics
 	fw.drivers.New = fw.newDriver
 	fw.SetExecutor(nil)

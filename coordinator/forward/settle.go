@@ -25,7 +25,7 @@ import (
 // another site has a write.
 func (fw *Forwarder) GivesReceipts(asked route.Quorum) bool {
 	r := fw.router.Ring()
-	return r != nil && fw.leadership.HoldsWrites() && !asked.TwoSites && fw.router.WriteQuorum(asked.W, r.Lookup(0).Width) > 1
+	return r != nil && !asked.TwoSites && fw.router.WriteQuorum(asked.W, r.Lookup(0).Width) > 1
 }
 
 // nameRequest gives a frame an ID if it has a write that its leader holds.
@@ -54,11 +54,8 @@ func (c *execCall) isRequest() bool { return !c.doubt.Request.IsZero() }
 
 // takeFenced takes the bytes of a statusFenced, before the command is sent again.
 func (d *forwardDriver) takeFenced(c *execCall, body []byte) {
-	if r := codec.Read(body); c.isRequest() {
-		d.fw.leadership.Step(leadership.Revoke{NodeTerm: leadership.NodeTerm{Node: c.Node, Term: leadership.Term(r.Uint())}})
-	} else {
-		d.widenFence(c)
-	}
+	r := codec.Read(body)
+	d.fw.leadership.Step(leadership.Revoke{NodeTerm: leadership.NodeTerm{Node: c.Node, Term: leadership.Term(r.Uint())}})
 }
 
 // settleLost settles the requests whose leaders are lost. One that only this node misses may still answer.
@@ -135,7 +132,7 @@ func AppendOutcome(dst []byte, place int, cmd *Command) []byte {
 	case len(cmd.Reply) == 0:
 		st = statusInDoubt
 	default:
-		body = command.EncodeReply(cmd.Reply, cmd.Cause, true)
+		body = command.EncodeReply(cmd.Reply, cmd.Cause)
 	}
 	return codec.AppendBytes(append(binary.AppendUvarint(dst, uint64(place)), byte(st)), body)
 }

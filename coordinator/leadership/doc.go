@@ -39,9 +39,9 @@
 //  4. Before a node leads in place of an absent rival, it runs a takeover: all other members revoke the rival's terms,
 //     store its admitted copies at a quorum, finish their commits, and recover their commit records.
 //  5. A write counts only if a member has admitted its copy before revoking its term (package commitpoint). The reads of an
-//     update and the answers to reads and copies carry revocations, so a replaced leader soon learns of its own. A leader that
-//     stores first, as in release 0.14, has an update succeed if a quorum has stored it before the revocation, or if all rivals
-//     say that they have begun no update of its slot since. Otherwise that update is uncertain.
+//     update and the answers to reads and copies carry revocations, so a replaced leader soon learns of its own. An update that
+//     another node's commit has stored first succeeds if a quorum has stored it before the revocation, or if all
+//     rivals say that they have begun no update of its slot since. Otherwise that update is uncertain.
 //  6. A member refuses a commit record of a revoked term, and a coordinator is never the first to store its own record. A
 //     transaction whose record all have refused runs again. A commit without a record follows rule 5.
 //  7. A coordinator commits only if it has revoked none of the terms in which the leaders have granted its locks.

@@ -31,9 +31,6 @@
 //	admit.go         admits the copies of other leaders; admit_tail.go forgets them, or spreads those of a lost leader
 //	settle.go        what has become of a request; settle_names.go names the processes that may admit its copies
 //
-// Until all members are upgraded, leaders store first, as in release 0.14. [Leader.Overwrite], leader_early.go, leader_confirm.go
-// and leader_backdate.go serve only that protocol.
-//
 // # The get
 //
 // get.go is the paper's get. A DGET takes these steps, with R = 2:
@@ -107,7 +104,7 @@
 // local replica once, and other replicas are sent its result, never the operation, however many
 // attempts that takes (invariant: single minting). No cell is sent once wire.OpLifetime has passed
 // since it was written or read here (invariant: no resurrection), except for a commit's first
-// copies, which its commit record protects, and those of a stalled transaction, whose keys are pinned.
+// copies, which its commit record protects.
 // Answers arrive on the connections' readers, where nothing
 // may block.
 package quorum

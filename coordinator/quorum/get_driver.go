@@ -10,7 +10,6 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
-	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // This file divides the keys of a read into groups, and polls the replicas of each group.
@@ -27,7 +26,6 @@ type readDriver struct {
 	rerouteBy   time.Time       // until when refused groups are read again (get_reroute.go)
 	beforeWrite bool            // it reads for a write, so a fallback coordinator's own replica is brought up to date too
 	term        leadership.Term // if it is not 0, the write is an update, so fallbacks count only as in leader_fence.go
-	sentAt      hlc.Timestamp   // before the first request of that update
 	bypass      bool            // as in [Request]
 	isLed       bool            // likewise; fallbacks then count only as for an update
 	onlyQuorum  bool            // no group seeks hints

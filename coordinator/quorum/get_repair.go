@@ -128,8 +128,7 @@ func (q *Quorums) runRepairs(ctx context.Context) {
 func (q *Quorums) sendRepairs(all []repair, deadline time.Time) {
 	var wg sync.WaitGroup
 	queued := len(all)
-	confirmBy := time.Now().Add(time.Until(deadline) / 2)
-	all = slices.DeleteFunc(all, func(r repair) bool { return !q.maySendRepair(&r, confirmBy) })
+	all = slices.DeleteFunc(all, func(r repair) bool { return !time.Now().Before(r.expires()) })
 	q.Counters.RepairsDropped.Add(uint64(queued - len(all)))
 	for len(all) > 0 {
 		node, size := all[0].node, 0
@@ -159,16 +158,6 @@ func (q *Quorums) sendRepairs(all []repair, deadline time.Time) {
 			func(r peer.Reply) { done(r.Err) })
 	}
 	wg.Wait()
-}
-
-// maySendRepair reports whether a repair is recent enough, and carries no part of an unconfirmed
-// transaction. For that it waits until confirmBy.
-func (q *Quorums) maySendRepair(r *repair, confirmBy time.Time) bool {
-	b := q.replica.Unconfirmed.Barrier()
-	if r.node != "" {
-		b.AddSlot(r.cell.Key.Slot)
-	}
-	return b.Await(time.Until(confirmBy)) && time.Now().Before(r.expires())
 }
 
 // countRepairs counts n repairs as done or failed. A failed repair is not retried: the next

@@ -48,7 +48,7 @@ const (
 // isToBeHeld reports whether the batch has a term, and some write needs a second node.
 func (b *batch) isToBeHeld() bool {
 	needsPeer := func(op operation) bool { return b.groupOf(op.key).tally.need > 1 }
-	return b.q.leadership.HoldsWritesIn(b.term) && slices.ContainsFunc(b.live, needsPeer)
+	return b.term != 0 && slices.ContainsFunc(b.live, needsPeer)
 }
 
 // chooseHold has such a batch held, for its origin's request or for one of this node.
@@ -58,7 +58,7 @@ func (b *batch) chooseHold() {
 	switch {
 	case hasReceipts && !(isHeld && b.mayBeAdmitted(request)):
 		b.refuse(func(*operation) error { return ErrNoReceipt })
-	case isHeld && b.q.spansLanes(b.writes): // the ring or the protocol has changed since it was divided
+	case isHeld && b.q.spansLanes(b.writes): // the ring has changed since it was divided
 		b.refuseAll(route.ErrBusy)
 	case hasReceipts:
 		b.holdFor(*request)
@@ -71,7 +71,7 @@ func (b *batch) chooseHold() {
 func (q *Quorums) mayHold(writes []Write) bool {
 	r := q.router.Ring()
 	needsPeer := func(w Write) bool { return q.router.WriteQuorum(w.W, r.Lookup(w.Update.Key.Slot).Width) > 1 }
-	return r != nil && q.leadership.HoldsWrites() && slices.ContainsFunc(writes, needsPeer)
+	return r != nil && slices.ContainsFunc(writes, needsPeer)
 }
 
 // checkHold is the part of [replica.UpdateBatch.Check] that belongs to this file.

@@ -64,7 +64,7 @@ func (c *commit) commitOnAdmission(ctx context.Context, prepared []Prepared, cal
 	if here < 0 { // else the next transaction could only wait for the locks
 		prepared[0].reportSent()
 	}
-	c.awaitQuorumsOr(ctx, func() bool { return c.hold.state != commitpoint.Pending || c.isHopeless() }, nil)
+	c.awaitQuorumsOr(ctx, func() bool { return c.hold.state != commitpoint.Pending || c.isHopeless() })
 	c.awaitHold(func() bool { return c.hold.state != commitpoint.Pending })
 	if c.hold.state == commitpoint.Doomed { // which no longer changes
 		return false

@@ -26,12 +26,11 @@ func appendSeq(dst []byte, seq commitpoint.Seq) []byte { return binary.AppendUva
 // An admission is the early reply of a copy's reporter: the Seq in admissionBytes.
 const admissionBytes = 8
 
-// TakeAdmission takes an early reply, and reports whether it is an admission.
-func (q *Quorums) TakeAdmission(body []byte) bool {
+// TakeAdmission is [peer.Options.OnEarlyReply].
+func (q *Quorums) TakeAdmission(_ string, body []byte) {
 	if len(body) == admissionBytes {
 		q.noteAdmission(commitpoint.Seq(binary.LittleEndian.Uint64(body)))
 	}
-	return len(body) == admissionBytes
 }
 
 func (q *Quorums) noteAdmission(seq commitpoint.Seq) {
@@ -62,10 +61,6 @@ func (q *Quorums) Abandon(term leadership.Term) { q.abandon(term, false) }
 
 // abandon is Abandon. withCommits also lets the commit records be stored that are on their way, and is not for a caller in a commit.
 func (q *Quorums) abandon(term leadership.Term, withCommits bool) {
-	if !q.leadership.HoldsWrites() {
-		q.leadership.Step(leadership.Abandon{Term: term})
-		return
-	}
 	p := &q.pending
 	p.abandoning <- struct{}{}
 	defer func() { <-p.abandoning }()

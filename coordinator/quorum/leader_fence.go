@@ -73,10 +73,10 @@ func (d *readDriver) withTerms(c *readCall, request []byte) []byte {
 // checkingTerm returns the callback for the answer to an update's read. A revocation in it ends the term, so the update is
 // handed back before it has written.
 func (d *readDriver) checkingTerm(node string, done func(peer.Reply)) func(peer.Reply) {
-	q, term, sent := d.q, d.term, d.sentAt
+	q, term := d.q, d.term
 	return func(r peer.Reply) {
 		if q.takeRevoked(node, &r) < term && r.Err == nil {
-			q.validity.note(term, sent)
+			q.leases.noteAnswer(time.Now())
 		}
 		done(r)
 	}
@@ -113,28 +113,15 @@ func (r *replication) judgeQuorum(g *writeGroup) (replaced []string, revoked boo
 	return replaced, g.revoked != 0
 }
 
-// fence makes those of a batch's stored updates uncertain that another leader may have missed.
-func (b *batch) fence(ctx context.Context, needsLeader func(*Write) bool) {
-	var inDoubt []uint16
+// checkFallbacks makes those of a batch's stored writes uncertain whose quorum the slot's next leader may miss, because it rests on fallbacks.
+func (b *batch) checkFallbacks(ctx context.Context, needsLeader func(*Write) bool) {
 	for i := range b.groups {
 		g := &b.groups[i]
-		replaced, revoked := b.judgeQuorum(g)
-		if !b.q.mayReplace(replaced) {
-			again := b.storeAtOwners(ctx, g)
-			if !again.OK {
-				b.failStored(func(op operation) bool {
-					return b.groupOf(op.key) == g && (op.Mode == Committed || needsLeader(op.Write))
-				})
-			}
-			revoked = again.Revoked
+		if replaced, _ := b.judgeQuorum(g); !b.q.mayReplace(replaced) && !b.storeAtOwners(ctx, g).OK {
+			b.failStored(func(op operation) bool {
+				return b.groupOf(op.key) == g && (op.Mode == Committed || needsLeader(op.Write))
+			})
 		}
-		for n := 0; revoked && !b.hold.isUsed() && n < len(g.cells); n++ {
-			inDoubt = append(inDoubt, g.cells[n].Key.Slot)
-		}
-	}
-	if len(inDoubt) > 0 {
-		missed := b.q.leadership.Confirm(leadership.Confirm{Slots: leadership.SlotsOf(inDoubt), Term: b.term})
-		b.failStored(func(op operation) bool { return needsLeader(op.Write) && missed.Has(op.Update.Key.Slot) })
 	}
 }
 

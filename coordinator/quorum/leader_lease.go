@@ -36,6 +36,7 @@ type leases struct {
 	missed chan struct{}             // capacity 1; a token says that a command has missed a lease
 	// unanswered is when the first copy was sent that no acknowledgement of any node has followed; 0: there is none.
 	unanswered atomic.Int64
+	answeredAt atomic.Int64 // when another node has last answered a copy, or the read of an update
 }
 
 // leaseGeneration grows whenever the local replica may have missed or lost a write.
@@ -64,7 +65,18 @@ func (l *leases) noteCopy(now time.Time) {
 	}
 }
 
-func (l *leases) noteAcknowledgement() { l.unanswered.Store(0) }
+func (l *leases) noteAcknowledgement(now time.Time) {
+	l.unanswered.Store(0)
+	l.noteAnswer(now)
+}
+
+func (l *leases) noteAnswer(now time.Time) { l.answeredAt.Store(now.UnixNano()) }
+
+// hasBeenIdle reports whether this node has had no answer for so long that the other owners may be paused unnoticed.
+func (l *leases) hasBeenIdle(now time.Time) bool {
+	const maxIdle = 2 * time.Second
+	return now.UnixNano()-l.answeredAt.Load() > int64(maxIdle)
+}
 
 // mayBeCutOff reports whether this node's copies go unanswered. An update that runs now could only be uncertain, whereas
 // one that waits for a quorum read can still be handed to the next leader.

@@ -22,7 +22,6 @@ func (l *Leader) Commit(ctx context.Context, req Request, writes []Write) {
 		b.put(ctx, func() {
 			b.planReads()
 			b.readSlots(ctx)
-			trackConfirmation(b)
 		})
 	})
 	b.finish(ctx, restamps{write: l.Commit, wholeSlots: true})

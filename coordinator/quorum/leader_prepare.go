@@ -35,8 +35,7 @@ func (l *Leader) Prepare(ctx context.Context, req Request, writes []Write) {
 	lock, b := req.Lock, l.q.newBatch(req, writes)
 	b.term, b.lacksWitness = lock.Tenure.Term, lock.Tenure.Term == 0
 	b.plan(ctx, func() {
-		b.lookUpOwners()
-		b.refuse(b.awaitStalled) // the commit checks the database's home
+		b.lookUpOwners() // the commit checks the database's home
 		b.planReads()
 		for u := range b.states {
 			b.states[u].read.earlier = lock.read[KeyIDOf(b.keys.keys[u].key)]

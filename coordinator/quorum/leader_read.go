@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/leadership/driver"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/index/keyage"
@@ -36,14 +35,7 @@ func (l *Leader) IsCurrent(key wire.Key) bool {
 
 // isCurrent reports whether this node may answer a read of a key at once, as the leader of its slot.
 func (l *Leader) isCurrent(key wire.Key) bool {
-	order := l.q.leadership.OrderOf(key.Slot)
-	if order == driver.MustWait || l.participant.IsPrepared(key) || l.mustAwaitHeld(key.Slot) {
-		return false
-	}
-	if order == driver.Unordered {
-		l.q.Counters.Unordered.Add(1)
-	}
-	return true
+	return l.q.leadership.Leads(key.Slot) && !l.participant.IsPrepared(key) && !l.mustAwaitHeld(key.Slot)
 }
 
 // mustAwaitHeld reports whether a read waits for a slot's held writes, although no other owner has shown them. Another owner may
@@ -62,7 +54,7 @@ func (l *Leader) findLeaders(req *Request, reads []Read) {
 		if !r.Ordered {
 			continue
 		}
-		req.isLed = l.q.leadership.HoldsWrites()
+		req.isLed = true
 		p := v.Ring.Lookup(r.Key.Slot)
 		here := slices.Contains(p.Owners, rt.Self())
 		if !here || !req.Limits.Forwarded() && !r.InSnapshot { // else the origin has chosen this node
@@ -115,7 +107,7 @@ func (l *Leader) awaitCurrent(keys []wire.Key, bypass bool) error {
 		}
 		l.q.replica.AwaitHeld(slots...)
 		err = l.participant.AwaitPrepared(keys, until)
-		if err != nil || !l.q.leadership.HoldsWritesIn(tenure.Term) || l.q.leadership.Term() == tenure.Term { // else a takeover decides those writes
+		if err != nil || tenure.Term == 0 || l.q.leadership.Term() == tenure.Term { // else a takeover decides those writes
 			return err
 		}
 	}
@@ -125,10 +117,10 @@ func (l *Leader) awaitCurrent(keys []wire.Key, bypass bool) error {
 // awaitHeld comes before the leader reads an item again, of which a peer has shown more: rule 8 of package commitpoint. It fails if
 // this node no longer leads the slot, as after a drop.
 func (d *readDriver) awaitHeld(it *readItem) error {
-	if !it.ordered || !d.q.leadership.HoldsWrites() {
+	if !it.ordered {
 		return nil
 	}
-	if d.q.replica.AwaitHeld(it.key.Slot); !d.bypass && d.q.leadership.OrderOf(it.key.Slot) == driver.MustWait {
+	if d.q.replica.AwaitHeld(it.key.Slot); !d.bypass && !d.q.leadership.Leads(it.key.Slot) {
 		return &route.RedirectError{}
 	}
 	return nil
@@ -189,7 +181,7 @@ func (d *readDriver) deferBehindLaterStates() {
 			continue
 		}
 		slot := it.key.Slot
-		if it.cell != it.local && it.cell.Digest() != it.local.Digest() && (d.hasChanged(int32(n)) || d.q.leadership.OrderOf(slot) == driver.MustWait) {
+		if it.cell != it.local && it.cell.Digest() != it.local.Digest() && (d.hasChanged(int32(n)) || !d.q.leadership.Leads(slot)) {
 			newer.Add(slot)
 		}
 		if begun.Has(slot) && newer.Has(slot) && it.mayDefer {

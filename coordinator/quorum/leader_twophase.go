@@ -121,7 +121,7 @@ func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []
 		}
 		q.ship(Shipment{Cells: cells, Made: began, Together: true}, otherSite)
 	}
-	if waited := c.awaitQuorums(ctx, nil); ship {
+	if waited := c.awaitQuorums(ctx); ship {
 		q.noteWait(v.Ring, waited)
 	}
 	ok := c.metAllQuorums()

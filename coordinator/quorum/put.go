@@ -38,9 +38,9 @@ func (b *batch) put(ctx context.Context, read func()) {
 	if len(b.live) == 0 {
 		return
 	}
-	b.writeLocally()                            // mint and store the new versions; sendToOwners sends them to the other owners
-	waited := b.awaitQuorums(ctx, b.replyEarly) // wait for W acknowledgements, and turn to fallbacks for silent owners
-	b.awaitEnd()                                // if the local replica holds them, wait until it has stored or dropped them
+	b.writeLocally()              // mint and store the new versions; sendToOwners sends them to the other owners
+	waited := b.awaitQuorums(ctx) // wait for W acknowledgements, and turn to fallbacks for silent owners
+	b.awaitEnd()                  // if the local replica holds them, wait until it has stored or dropped them
 	b.noteLeaderless()
 	b.endOtherLeases() // tell a node that reads without a quorum, which is rare
 	b.fillOutcomes(b.outcome)
@@ -86,8 +86,6 @@ func (b *batch) writeLocally() {
 	b.fillUpdates()
 	if b.hold.isUsed() {
 		b.updates.Hold = &b.held
-	} else {
-		b.offerEarlyReply()
 	}
 	b.began, b.open = time.Now(), len(b.groups)
 	b.Hold() // released by durable
@@ -142,7 +140,6 @@ func (b *batch) finish(ctx context.Context, again restamps) {
 			req.Limits.StartBy = req.Limits.Last // the writes are stored, so they cannot be handed back
 		}
 		q.restampWrites(ctx, req, writes, blind, shadowed, again)
-		req.Fence = 0 // a renewal is never repeated
 		q.resendValues(ctx, req, writes, shadowed)
 	}
 }

@@ -15,16 +15,14 @@ import (
 
 // awaitQuorums waits until every group has its outcome or the time is over. Meanwhile it hedges:
 // fallbacks get the copies of owners that have fallen silent. It returns how long it is since the write began.
-//
-// replyEarly is called at most once, if the origin counts its own vote.
-func (r *replication) awaitQuorums(ctx context.Context, replyEarly func()) time.Duration {
-	waited := r.awaitQuorumsOr(ctx, r.isGivenUp, replyEarly)
+func (r *replication) awaitQuorums(ctx context.Context) time.Duration {
+	waited := r.awaitQuorumsOr(ctx, r.isGivenUp)
 	r.q.Counters.WriteWaits.Add(waited, 1)
 	return waited
 }
 
 // awaitQuorumsOr also ends once isOver, which is called with r.Mu held.
-func (r *replication) awaitQuorumsOr(ctx context.Context, isOver func() bool, replyEarly func()) time.Duration {
+func (r *replication) awaitQuorumsOr(ctx context.Context, isOver func() bool) time.Duration {
 	for paused := false; ; {
 		r.Mu.Lock()
 		now := time.Now()
@@ -49,11 +47,8 @@ func (r *replication) awaitQuorumsOr(ctx context.Context, isOver func() bool, re
 		if !done && r.stage < durable && r.q.replica.OnlyCoordinatorSyncs() {
 			next = route.Earlier(next, r.hedgeSync(now))
 		}
-		hedges, isEarly := r.calls[first:], !done && r.takeEarlyTurn()
+		hedges := r.calls[first:]
 		r.Mu.Unlock()
-		if isEarly {
-			replyEarly()
-		}
 		if r.sendCalls(hedges); stuck { // this write goes on waiting, but the next ones go elsewhere
 			r.q.router.Degrade("", command.ErrSlowDisk)
 		}

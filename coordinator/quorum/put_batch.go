@@ -10,7 +10,6 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/fulldisk"
 	"github.com/dynaring/dynaring/storage/version"
-	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // batch is some operations on their way through the local replica. Each step passes over the writes that an
@@ -32,11 +31,8 @@ type batch struct {
 	otherSite *siteWait           // nil: no write waits for another site
 
 	// Of a batch with read-modify-writes: see [Leader.lead].
-	lacksWitness bool          // so it has no term, and only its writes at W = 1 may run
-	isVerified   bool          // its leases are: see leader_verify.go
-	readAt       hlc.Timestamp // when it began to read from other nodes; 0: it has not
-	validAt      hlc.Timestamp // when its term was last valid: see leader_backdate.go
-	ranAt        time.Time     // when its first lane began; guarded by Mu
+	lacksWitness bool // so it has no term, and only its writes at W = 1 may run
+	isVerified   bool // its leases are: see leader_verify.go
 
 	// Of a batch that is held: see hold_batch.go.
 	held          replica.Hold
@@ -82,8 +78,7 @@ func (q *Quorums) newBatch(req Request, writes []Write) *batch {
 // Reset drops all references to the writes, and keeps the batch's memory.
 func (b *batch) Reset() {
 	b.reset()
-	b.lacksWitness, b.isVerified, b.ranAt, b.updates.AvoidsStalledLocks = false, false, time.Time{}, false
-	b.readAt, b.validAt = 0, 0
+	b.lacksWitness, b.isVerified = false, false
 	b.updates.Hold, b.held, b.ending, b.isAwaitingEnd = nil, replica.Hold{Ended: b.held.Ended}, stillHeld, false
 	clear(b.live)
 	clear(b.states)
@@ -91,7 +86,7 @@ func (b *batch) Reset() {
 	clear(b.deltas)
 	b.keys.reset(0)
 	b.live, b.states, b.updates.Ops, b.deltas = b.live[:0], b.states[:0], b.updates.Ops[:0], b.deltas[:0]
-	b.req, b.writes, b.view, b.inFlight, b.otherSite, b.updates.Unconfirmed = Request{}, nil, route.View{}, nil, nil, nil
+	b.req, b.writes, b.view, b.inFlight, b.otherSite = Request{}, nil, route.View{}, nil, nil
 }
 
 // plan starts the request's time, fixes the ring, and runs the steps that come before anything is stored. A
@@ -135,8 +130,8 @@ func (b *batch) refuseAll(err error) {
 	b.live = b.live[:0]
 }
 
-// slotRefusal returns why a slot takes no write now: a very large key in it is being copied, its database is
-// written in another site, or its last one-phase commit has not reached a second node.
+// slotRefusal returns why a slot takes no write now: a very large key in it is being copied, or its database is
+// written in another site.
 func (b *batch) slotRefusal(op *operation) error {
 	key := op.Update.Key
 	if err := b.q.opts.Locks.WriteRefusal(key.Slot); err != nil && !op.FillsCopy {
@@ -145,7 +140,7 @@ func (b *batch) slotRefusal(op *operation) error {
 	if err := b.view.Ring.CheckWrite(key.DB); err != nil && op.Mode != ReadOnly && op.Mode != Committed && !op.FinishesFlush {
 		return err
 	}
-	return b.awaitStalled(op)
+	return nil
 }
 
 // addKey returns the index of a key of a group.
@@ -165,10 +160,6 @@ func (b *batch) fillUpdates() {
 		b.updates.Ops = append(b.updates.Ops, op.Update)
 		u := &b.updates.Ops[len(b.updates.Ops)-1]
 		u.Owner, u.ExpiryIsFinal = b.groupOf(op.key).owner, b.states[op.key].read.expiryIsFinal
-		u.Fence = b.req.Fence
-		if op.NeedsLeader() {
-			u.Backdate = b.backdate(op)
-		}
 		if op.TwoSites && op.Mode != ReadOnly && !u.Projection.Blind { // the other site must be able to read the key by itself
 			u.WithValue, u.Projection.Bytes = true, nil
 		}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // This file decides which nodes get a write's copies: the sloppy quorum with hinted handoff
@@ -35,7 +34,6 @@ type copies struct {
 	hedgeDelays  []time.Duration // by position; empty if there are no fallbacks
 	transferTime time.Duration   // added to them for large cells
 	expires      time.Time       // from then on the cells are too old to be sent anywhere (invariant: no resurrection)
-	sentAt       hlc.Timestamp   // before the first copy, if the cells have a term
 	revoked      uint64          // nodes that had revoked the term when they stored their copy
 	refused      uint64          // see isRefusal
 	result       outcome

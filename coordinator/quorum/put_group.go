@@ -24,12 +24,9 @@ type writeGroup struct {
 
 	// body is the frames to send, each a peer.KindApply request. A large one is never reused, because
 	// the connections may share it ([peer.Peers.Call]).
-	body       []byte
-	frames     []frame
-	taggedBody []byte // the origin's: see leader_early.go
+	body   []byte
+	frames []frame
 
-	// Guarded by replication.Mu.
-	lostCopy   bool // some node has not stored what it was sent
 	isAdmitted bool // some node has admitted all frames
 }
 
@@ -38,8 +35,7 @@ func (g *writeGroup) reset() {
 	clear(g.calls)
 	clear(g.cells)
 	clear(g.frames)
-	g.cells, g.body, g.frames, g.lostCopy, g.isAdmitted = g.cells[:0], route.KeepSmall(g.body), g.frames[:0], false, false
-	g.taggedBody = route.KeepSmall(g.taggedBody)
+	g.cells, g.body, g.frames, g.isAdmitted = g.cells[:0], route.KeepSmall(g.body), g.frames[:0], false
 	g.copies = copies{calls: g.calls[:0], hedgeDelays: g.hedgeDelays[:0]}
 }
 

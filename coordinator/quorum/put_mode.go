@@ -38,8 +38,8 @@ const (
 	OptimisticRead
 )
 
-// NeedsLeader reports whether the write is a read-modify-write, which has to go through [Leader].
+// NeedsLeader reports whether the write is a read-modify-write.
 func (w *Write) NeedsLeader() bool { return w.Read >= QuorumRead }
 
-// isLed reports whether the write needs its slot's leadership, once leaders hold their writes.
-func (w *Write) isLed() bool { return w.NeedsLeader() || w.Ordered }
+// IsLed reports whether the write needs its slot's leadership, and so has to go through [Leader].
+func (w *Write) IsLed() bool { return w.NeedsLeader() || w.Ordered }

@@ -43,9 +43,6 @@ func (b *batch) readFirst(ctx context.Context) {
 // planReads decides at which R each key is read.
 func (b *batch) planReads() {
 	q := b.q
-	if b.term != 0 {
-		b.validAt = q.validAt(b.term)
-	}
 	if len(b.writes) > 1 && q.replica.ReadsAreSlow() {
 		q.replica.Prefetch(WrittenKeys(b.writes))
 	}
@@ -76,7 +73,7 @@ func (b *batch) planReads() {
 // mayTryRead reports whether a blind write's key can be read first. A fallback that leads the slot reads it as for an update: the
 // owners may be well, although the write's origin does not reach them.
 func (b *batch) mayTryRead(op operation) bool {
-	return b.groupOf(op.key).owner || b.q.leadership.HoldsWritesIn(b.term)
+	return b.groupOf(op.key).owner || b.term != 0
 }
 
 // mayUseLease reports whether an operation needs no more than the acknowledged writes, and runs at the slot's leader. A client's
@@ -92,7 +89,7 @@ func (b *batch) takeLease(u int, p *ring.Preference) bool {
 	if read.needsPeers || read.r != 2 || b.q.leases.mayBeCutOff(b.plannedAt) || !b.q.hasLease(b.view.Ring, b.keys.keys[u].key) {
 		return false
 	}
-	if read.isUpdate && b.validAt == 0 { // see leader_backdate.go; also, a pause of the other owners then comes before a TTL begins
+	if read.isUpdate && (b.term == 0 || b.q.leases.hasBeenIdle(b.plannedAt)) { // a pause of the other owners then comes before a TTL begins
 		return false
 	}
 	b.isVerified = b.isVerified || b.q.isVerified(&b.req, p)
@@ -136,10 +133,6 @@ func (b *batch) readAndCatchUp(ctx context.Context, onlyQuorum bool) {
 	if rd == nil {
 		_ = b.q.catchUp(ctx, behind, now, within.Deadline, within.Deadline, false) // if this fails, the write becomes a sibling of the hints
 		return
-	}
-	if b.term != 0 {
-		rd.sentAt = b.q.replica.Timestamp()
-		b.readAt = rd.sentAt
 	}
 	rd.run(ctx, within)
 	rd.failIfLoading()

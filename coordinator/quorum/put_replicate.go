@@ -34,15 +34,13 @@ type replication struct {
 	onProgress func() // is called after each step and each answer, without Mu; may be nil
 
 	// Guarded by Mu, as Limits are from began on.
-	calls     []*writeCall
-	stage     stage
-	refusal   error           // the writer's, of all cells
-	diskFull  string          // the error text of a node whose disk is full
-	shadowed  []wire.Shadowed // as the acknowledgements have reported them
-	peerVoted bool            // another node's copy has counted for a quorum
-	open      int             // groups without an outcome
-	early     earlyReply
-	overdue   bool // the time is over, and the caller only waits for stage to leave queued
+	calls    []*writeCall
+	stage    stage
+	refusal  error           // the writer's, of all cells
+	diskFull string          // the error text of a node whose disk is full
+	shadowed []wire.Shadowed // as the acknowledgements have reported them
+	open     int             // groups without an outcome
+	overdue  bool            // the time is over, and the caller only waits for stage to leave queued
 }
 
 // stage is how far the writer has got with its own copy.
@@ -62,10 +60,9 @@ func (r *replication) reset() {
 	}
 	clear(r.nodes)
 	r.groups, r.calls, r.claims = r.groups[:0], r.calls[:0], r.claims[:0]
-	r.early = earlyReply{}
 	r.hold.reset()
 	r.origin, r.term, r.purpose, r.firstHedge, r.onProgress = "", 0, fulldisk.Growth, 0, nil
-	r.stage, r.refusal, r.diskFull, r.shadowed, r.peerVoted, r.open, r.overdue = queued, nil, "", nil, false, 0, false
+	r.stage, r.refusal, r.diskFull, r.shadowed, r.open, r.overdue = queued, nil, "", nil, 0, false
 }
 
 func (r *replication) notify() {
@@ -83,7 +80,6 @@ type writeCall struct {
 	sent      time.Time
 	deadline  time.Time
 	done      func(peer.Reply)
-	tagged    bool // see leader_early.go
 	isOffered bool // again: see offerLater
 
 	// Guarded by r.Mu.
@@ -147,9 +143,6 @@ func (r *replication) markApplied() {
 func (r *replication) startCopies(g int, extra time.Duration) {
 	group, now := &r.groups[g], time.Now()
 	r.q.leases.noteCopy(now)
-	if r.term != 0 {
-		group.sentAt = r.q.replica.Timestamp()
-	}
 	group.transferTime, group.expires = extra, r.appliedAt.Add(wire.OpLifetime)
 	r.q.Counters.Missed.Add(uint64(group.lostPending + group.start(now, r.q.router)))
 	r.makeCalls(g, now)
@@ -171,7 +164,6 @@ func (r *replication) makeCalls(g int, now time.Time) {
 		group.calls[pos].open++
 		*c = writeCall{copyCall: group.calls[pos], r: r, group: g, pos: pos, sent: now, deadline: r.Deadline, done: c.done}
 		c.unanswered = r.framesFor(c)
-		r.tagCall(c)
 		if c.hint || c.retried || c.relayed { // a copy that is sent late gets a full timeout, until its cells expire
 			c.deadline = route.Earlier(group.expires, route.Later(c.deadline, now.Add(r.q.router.Timeout()+group.transferTime)))
 		}
@@ -233,8 +225,6 @@ func (r *replication) bodyOf(c *writeCall, f *frame, needsStamp bool) []byte {
 	}
 	var stamp []byte
 	switch {
-	case c.tagged:
-		return r.taggedBody(c, all[f.from:to])
 	case !isHint && !needsStamp:
 		return all[f.from:to]
 	case !isHint && !c.retried && !c.isOffered:
@@ -260,17 +250,12 @@ func (c *writeCall) answered(reply peer.Reply) {
 	c.mayLack = c.mayLack || !hasAdmitted(reply.Err)
 	if g := &r.groups[c.group]; r.term != 0 && r.term <= revoked && g.tally.succeeded&bit(c.pos) == 0 {
 		g.revoked |= bit(c.pos)
-	} else if r.term > revoked && reply.Err == nil && c.node != r.q.router.Self() {
-		r.q.validity.note(r.term, g.sentAt)
 	}
 	if c.err == nil {
 		c.err = reply.Err
 	}
 	if others, err := wire.DecodeShadowed(reply.Body); err == nil && !r.Gone {
 		r.shadowed = append(r.shadowed, others...)
-		if c.tagged && reply.Err == nil && len(others) == 0 {
-			r.early.unshadowed |= bit(c.group)
-		}
 	}
 	if c.unanswered--; c.unanswered > 0 {
 		r.Mu.Unlock()
@@ -288,9 +273,6 @@ func (c *writeCall) answered(reply peer.Reply) {
 	group.isAdmitted = group.isAdmitted || admits
 	first, watched := len(r.calls), len(group.hedgeDelays) > 0 && !c.relayed
 	group.calls[c.pos].open--
-	if err == nil && group.tally.outcome() == pending && c.node != r.q.router.Self() {
-		r.peerVoted = true
-	}
 	switch {
 	case err == nil || group.calls[c.pos].open == 0:
 		r.recordAnswer(c.group, c.pos, err, now)
@@ -300,7 +282,6 @@ func (c *writeCall) answered(reply peer.Reply) {
 		r.decideGroup(c.group)
 	}
 	next := r.calls[first:]
-	group.lostCopy = group.lostCopy || err != nil
 	r.Mu.Unlock()
 	if r.notify(); admits {
 		r.noteAdmission(group)
@@ -310,7 +291,7 @@ func (c *writeCall) answered(reply peer.Reply) {
 		r.claims.forNode(c.node).noteProgress(now)
 	}
 	if err == nil && c.node != r.q.router.Self() {
-		r.q.leases.noteAcknowledgement()
+		r.q.leases.noteAcknowledgement(now)
 	}
 	r.claims.forNode(c.node).finishCall(now.Sub(c.sent) - wire.SyncTime(reply.Body))
 	if (watched || err != nil && !c.relayed) && !isNotAdmitted(err) {
@@ -338,9 +319,7 @@ func (r *replication) durable(err error) {
 		r.claims.releaseAll()
 		return
 	}
-	if r.stage = durable; r.early.isDue {
-		r.Wake()
-	}
+	r.stage = durable
 	now, first, watched := time.Now(), len(r.calls), false
 	for g := range r.groups {
 		if group := &r.groups[g]; len(group.frames) > 0 {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 
@@ -19,9 +18,6 @@ import (
 
 // One restamp is enough: a write that shadows the restamped write is concurrent with it, and
 // either may win.
-
-// ErrRestampFenced says that a write is stored, but is shadowed, and has to be sent again under a later fence.
-var ErrRestampFenced = fmt.Errorf("restamp: %w", replica.ErrFenced)
 
 // restamps says how a batch's shadowed writes are stored again.
 type restamps struct {
@@ -72,9 +68,6 @@ func (b *batch) blindWrites() (blind []blindWrite, shadowed []wire.Shadowed) {
 	if len(b.shadowed) == 0 {
 		return nil, nil
 	}
-	if b.mayBeAcknowledged() {
-		return nil, slices.Clone(b.shadowed) // renewals may still lack their values
-	}
 	for _, op := range b.live {
 		read := &b.states[op.key].read
 		wasRead := read.r > 0 && read.err == nil && (b.term != 0 || !read.leased) // then the write has seen all that was acknowledged
@@ -110,14 +103,11 @@ func (q *Quorums) restampWrites(ctx context.Context, req Request, writes []Write
 			Key: u.Key, Operation: op, Bytes: u.Bytes, Frees: true, Projection: version.Projection{Head: true}, By: u.By,
 		}}
 	}
-	if slices.ContainsFunc(indexes, func(at int) bool { return !writes[at].Ordered }) {
-		req.Fence = 0 // the origin must not send such a write again
-	}
 	req.Shared = false // the writes are stored, so their clients cannot repeat them
 	req.isRestamp = true
 	how.write(ctx, req, again)
 	isHandedBack := func(w Write) bool { return w.Err == route.ErrBusy }
-	if q.leadership.HoldsWrites() && slices.ContainsFunc(again, isHandedBack) { // the term has ended meanwhile
+	if slices.ContainsFunc(again, isHandedBack) { // the term has ended meanwhile
 		how.write(ctx, req, again)
 	}
 	q.noteRewrites(writes, indexes, again)
@@ -127,9 +117,7 @@ func (q *Quorums) restampWrites(ctx context.Context, req Request, writes []Write
 func (q *Quorums) noteRewrites(writes []Write, indexes []int, again []Write) {
 	for i, at := range indexes {
 		w, err := &writes[at], again[i].Err
-		if err == replica.ErrFenced {
-			err = ErrRestampFenced
-		} else if uncertain := (*route.UncertainError)(nil); err != nil && !errors.As(err, &uncertain) {
+		if uncertain := (*route.UncertainError)(nil); err != nil && !errors.As(err, &uncertain) {
 			err = &route.UncertainError{W: q.router.WriteQuorum(w.W, math.MaxInt), Dot: w.Update.Dot}
 		}
 		w.Err = cmp.Or(err, w.Err) // a second site may have missed the first attempt

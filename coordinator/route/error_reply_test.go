@@ -35,8 +35,8 @@ var errorsByBlame = map[blame][]error{
 }
 
 // received returns an error as another node gets it, if its reply has some text.
-func received(err error, text string, knowsCauses bool) error {
-	sent := command.EncodeReply(proto.AppendError(nil, text), CauseOf(err), knowsCauses)
+func received(err error, text string) error {
+	sent := command.EncodeReply(proto.AppendError(nil, text), CauseOf(err))
 	reply := command.EncodedWithCause(command.DecodeReply(sent))
 	return reply.Err()
 }
@@ -48,10 +48,9 @@ func TestErrorsCountAlikeEverywhere(t *testing.T) {
 		for _, err := range errs {
 			text, _ := Fault(err, vclock.Actor.String)
 			for name, form := range map[string]error{
-				"here":                       err,
-				"at another node":            received(err, text, true),
-				"in other words":             received(err, command.Fault(text).Code()+" other words", true),
-				"from or at a previous node": received(err, text, false),
+				"here":            err,
+				"at another node": received(err, text),
+				"in other words":  received(err, command.Fault(text).Code()+" other words"),
 			} {
 				if IsUnavailable(form) != (want == blameCluster) || IsNodeFault(form) != (want != blameRequest) {
 					t.Errorf("%q gets the wrong blame %s", text, name)
@@ -60,7 +59,7 @@ func TestErrorsCountAlikeEverywhere(t *testing.T) {
 					t.Errorf("%q has the cause %d %s, want %d", text, CauseOf(form), name, CauseOf(err))
 				}
 			}
-			if passedOn, _ := Fault(received(err, text, true), nil); passedOn != text {
+			if passedOn, _ := Fault(received(err, text), nil); passedOn != text {
 				t.Errorf("the client gets %q, want %q", passedOn, text)
 			}
 		}
@@ -71,7 +70,7 @@ func TestErrorsCountAlikeEverywhere(t *testing.T) {
 func TestImitatedErrorHasNoCause(t *testing.T) {
 	t.Parallel()
 	for _, text := range []command.Fault{"ERR this node is shutting down", "ERR nothing was stored: disk full", command.Fault("ERR " + budget.ErrRefused.Error())} {
-		for _, form := range []error{text, received(text, string(text), true)} {
+		for _, form := range []error{text, received(text, string(text))} {
 			if CauseOf(form) != 0 || IsNodeFault(form) {
 				t.Errorf("%q has the cause %d as a %T", text, CauseOf(form), form)
 			}

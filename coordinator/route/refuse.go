@@ -94,9 +94,3 @@ type Answerer interface {
 	Fail(code peer.Code, text string)
 	Delayed(why peer.Delay)
 }
-
-// Asker is an Answerer that also tells which forms of an answer the asking node understands.
-type Asker interface {
-	Answerer
-	Speaks(peer.Version) bool
-}

@@ -19,7 +19,7 @@ import (
 
 // admission returns how the writes commit without a record first; nil: they cannot.
 func (t *twoPhase) admission(cells []wire.KeyedCell) *quorum.Admission {
-	if !t.m.Leadership.HoldsWritesIn(t.term) || t.m.replica.AnyStaged(cells) {
+	if t.term == 0 || t.m.replica.AnyStaged(cells) {
 		return nil
 	}
 	a := &quorum.Admission{Drop: t.dropHere}
@@ -48,7 +48,7 @@ func (t *twoPhase) admission(cells []wire.KeyedCell) *quorum.Admission {
 // leaderAwaitsOwnCopy reports whether another leader would acknowledge the writes only after this node has stored them, because it
 // waits for the invalidation of client-side caches. Its acknowledgement then cannot be their admission.
 func (t *twoPhase) leaderAwaitsOwnCopy(cells []wire.KeyedCell) bool {
-	return t.m.Leadership.HoldsWritesIn(t.term) && slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool {
+	return t.term != 0 && slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool {
 		l := t.leaderOf[kc.Key.Slot]
 		return l != nil && l.node != "" && t.m.quorums.IsNeededToAnnounce(kc.Key.Slot)
 	})

@@ -45,7 +45,6 @@
 //	serve.go          serves the messages, grants slot locks, and expires their leases
 //	prepared_reads.go has reads wait for the commits of their keys
 //	leadership.go     its part in package leadership: barriers (pending.go), and the terms of locks and records
-//	bypass.go         whether a rival has led the slots of an update at W = 1
 //	receipts.go       says what has become of a delegated request (packages commitpoint and receipt)
 //	recover.go        recovers in-doubt transactions
 //	commit_record.go  stores commit records at W nodes

@@ -15,7 +15,8 @@ import (
 // its term.
 func (t *twoPhase) holdsLocks() bool {
 	termHasEnded := t.term != t.m.Leadership.Term()
-	if termHasEnded && slices.ContainsFunc(t.leaders, t.wasReplaced) {
+	isHereInTerm := func(l *leader) bool { return l.node == "" && !l.lacksWitness() }
+	if termHasEnded && slices.ContainsFunc(t.leaders, isHereInTerm) {
 		return false
 	}
 	isSure := !termHasEnded && t.barriers == t.m.barriers.Load() && t.lease.lasts(t.leaders, commitMargin)
@@ -29,19 +30,6 @@ func (t *twoPhase) holdsLocks() bool {
 
 func (t *twoPhase) renewLocks() bool {
 	return t.lease.renew() && t.lease.lasts(t.leaders, commitMargin)
-}
-
-// wasReplaced reports whether a leader is this node, and a rival has led its slots. Asking before the commit turns an
-// uncertain one into a retry.
-func (t *twoPhase) wasReplaced(l *leader) bool {
-	if l.node != "" || l.lacksWitness() {
-		return false
-	}
-	if t.m.Leadership.HoldsWrites() { // no rival is asked
-		return true
-	}
-	updated := t.m.Leadership.Confirm(leadership.Confirm{Slots: leadership.SlotsOf(l.slots), Term: t.term})
-	return len(updated) > 0
 }
 
 // storesRecordLast is the second half of rule 6. A new record that only its coordinator had would be invisible while the

@@ -49,12 +49,12 @@ func FuzzStamps(f *testing.F) {
 // The kinds keep their numbers, and a retired one must not be taken for a request for locks.
 func TestRetiredMessagesAreRefused(t *testing.T) {
 	t.Parallel()
-	for _, m := range []Message{{Kind: 8}, {Kind: 9}, {Kind: 10}, {Kind: msgBarrier, Mark: 1}} {
+	for _, m := range []Message{{Kind: 8}, {Kind: 9}, {Kind: 10}, {Kind: 13}} {
 		if _, err := DecodeMessage(m.append(nil)); err == nil {
 			t.Errorf("kind %d with mark %d is accepted", m.Kind, m.Mark)
 		}
 	}
-	for code, kind := range map[MessageKind]MessageKind{7: msgRecover, 11: msgBarrier, 12: msgLockFree, 13: msgHasLed} {
+	for code, kind := range map[MessageKind]MessageKind{7: msgRecover, 11: msgBarrier, 12: msgLockFree} {
 		if m, err := DecodeMessage((&Message{Kind: code}).append(nil)); err != nil || m.Kind != kind {
 			t.Errorf("code %d becomes %+v, %v", code, m, err)
 		}
@@ -80,27 +80,20 @@ func TestTruncatedStamps(t *testing.T) {
 	}
 }
 
-// A node that knows no causes gets a reason's text alone, and sends no more itself.
-func TestReasonsKeepTheirCauses(t *testing.T) {
+func TestReasonKeepsItsCause(t *testing.T) {
 	t.Parallel()
-	slow := command.FailureOf(command.ErrSlowDisk)
-	reworded := command.Failure{Cause: slow.Cause, Text: "other words"}
-	for knowsCauses, reason := range map[bool]command.Failure{false: slow, true: reworded} {
-		x := forward.Exec{KnowsCauses: knowsCauses}
-		body := (&Response{State: StateFailed, Reason: reason}).append(nil, &x)
-		r, err := DecodeResponse(body, &x)
-		if err != nil || r.Reason != reason || !knowsCauses && string(body[1:]) != reason.Text {
-			t.Errorf("%+v is sent as %q, and becomes %+v, %v", reason, body, r.Reason, err)
-		}
+	reason := command.Failure{Cause: command.CauseOf(command.ErrSlowDisk), Text: "other words"}
+	body := (&Response{State: StateFailed, Reason: reason}).append(nil, new(forward.Exec))
+	if r, err := DecodeResponse(body, new(forward.Exec)); err != nil || r.Reason != reason {
+		t.Errorf("%+v is sent as %q, and becomes %+v, %v", reason, body, r.Reason, err)
 	}
 }
 
-// A node of 0.14.0 may take a peer's place before a renewal is sent, and hands its refusal to clients as it is.
 func TestRenewalHasPlainRefusal(t *testing.T) {
 	t.Parallel()
 	header := len((&Message{Kind: MsgRenew}).append(nil))
 	for _, refusal := range []command.Fault{"", "BUSY with a script", command.ErrCopying} {
-		body := (&Message{Kind: MsgRenew, Refusal: refusal, Exec: forward.Exec{KnowsCauses: true}}).append(nil)
+		body := (&Message{Kind: MsgRenew, Refusal: refusal}).append(nil)
 		if m, err := DecodeMessage(body); err != nil || m.Refusal != refusal || string(body[header:]) != string(refusal) {
 			t.Errorf("%q is sent as %q, and becomes %+v, %v", refusal, body[header:], m, err)
 		}

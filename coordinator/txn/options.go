@@ -14,7 +14,6 @@ import (
 	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/outlier"
-	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Errors of [Run]. Nothing has taken effect after any of them, except after those of [MayHaveCommitted].
@@ -43,6 +42,8 @@ type Cluster interface {
 	Forward(ctx context.Context, node string, x *forward.Exec)
 	// GivesReceipts reports whether Forward knows the outcome of writes although their leader is lost.
 	GivesReceipts(route.Quorum) bool
+	// StoresFirst reports whether a slot's leader stores writes before their copies are admitted, although they have copies.
+	StoresFirst(asked route.Quorum, slot uint16) bool
 	// MayBeBulk reports whether a key may be a very large collection. It asks no other node.
 	MayBeBulk(key wire.Key) bool
 	// MayDropExpired reports whether the leader of a key may be able to drop much that has expired in it.
@@ -51,8 +52,6 @@ type Cluster interface {
 	Owns(slot uint16) bool
 	// NewWorkspace returns a workspace over that replica.
 	NewWorkspace(ctx context.Context) *replica.Workspace
-	// WorkspaceTime returns the timestamp for a workspace's writes to a key; 0: the present.
-	WorkspaceTime(key wire.Key) hlc.Timestamp
 	// KeyAge returns for how long a key has been unchanged in that replica, at least.
 	KeyAge(key wire.Key) time.Duration
 	// CausalTime returns the time, which is later than any that a node has read before it sent this node a message.

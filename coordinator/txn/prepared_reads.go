@@ -62,7 +62,7 @@ func (p *Participant) AwaitPrepared(keys []wire.Key, until time.Time) error {
 	return nil
 }
 
-// awaitCommitOf waits until a transaction has ended here, or is known not to have been committing, or mayPassLock.
+// awaitCommitOf waits until a transaction has ended here, or is known not to have been committing.
 func (p *Participant) awaitCommitOf(l *lockHolder, until time.Time) (inTime bool) {
 	for time.Now().Before(until) {
 		select {
@@ -74,7 +74,7 @@ func (p *Participant) awaitCommitOf(l *lockHolder, until time.Time) (inTime bool
 		p.spawn(func() {
 			began := time.Now()
 			_, err := p.Call(l.coordinator, &Message{Kind: msgBarrier, Timeout: barrierTimeout})
-			passed <- err == nil && time.Since(began) < barrierTimeout*9/10 || p.mayPassLock(l)
+			passed <- err == nil && time.Since(began) < barrierTimeout*9/10
 		})
 		select {
 		case <-l.released:
@@ -86,9 +86,4 @@ func (p *Participant) awaitCommitOf(l *lockHolder, until time.Time) (inTime bool
 		}
 	}
 	return false
-}
-
-// mayPassLock reports whether reads do not wait for a transaction, because a node fails. Once leaders hold their writes, its locks end instead.
-func (p *Participant) mayPassLock(l *lockHolder) bool {
-	return !p.Leadership.HoldsWrites() && (p.router.Status(l.coordinator).IsFailing() || p.router.Status("").IsFailing())
 }

@@ -18,7 +18,7 @@ func TestProtocols(t *testing.T) {
 			var s shape
 			traits := map[string]*bool{
 				"one-slot": &s.oneSlot, "any-slots": new(bool), "plain": &s.plain, "too-many-calls": &s.tooManyCalls,
-				"bulky": &s.bulky, "watches-several": &s.watchesSeveral, "hides-failover": &s.hidesFailover,
+				"bulky": &s.bulky, "not-held": &s.isNotHeld, "watches-several": &s.watchesSeveral, "hides-failover": &s.hidesFailover,
 			}
 			for trait := range strings.FieldsSeq(line) {
 				*traits[trait] = true

@@ -18,12 +18,9 @@ import (
 
 // ServeTxn handles a Message from another node. stale says that the message is older than
 // wire.MaxMessageAge. ServeTxn never blocks.
-func (p *Participant) ServeTxn(node string, body []byte, stale bool, from route.Asker) {
+func (p *Participant) ServeTxn(node string, body []byte, stale bool, from route.Answerer) {
 	t := p.locks
 	m, err := DecodeMessage(body)
-	if err == nil {
-		m.Exec.KnowsCauses = from.Speaks(peer.VersionCauses)
-	}
 	if err == nil && m.Kind == MsgCommit && m.stamp.Start != 0 && t.hasCommitted(m.ID) {
 		from.Reply((&Response{State: stateCommitted}).append(nil, &m.Exec))
 		return
@@ -74,8 +71,6 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 	case msgRecover:
 		p.recoverLocal(recoverTimeout)
 		return a
-	case msgHasLed:
-		return p.answerHasLed(m)
 	case msgBarrier:
 		p.awaitCommits(barrierTimeout)
 		return a
@@ -231,14 +226,9 @@ func (p *Participant) expireLeases() {
 			t.jobs.Go(func() { p.resolveInDoubt(id, l) })
 		}
 	}
-	holds := p.Leadership.HoldsWrites() // then no command goes around a lock, and so each ends with its coordinator
 	for id, l := range t.holders {
 		contact := p.router.Status(l.coordinator).Contact
-		if stalled := contact == route.Paused && !holds; stalled != l.stalled {
-			l.stalled = stalled
-			t.jobs.Go(func() { l.MarkStalled(stalled) })
-		}
-		if (l.implicit || holds) && l.isIdle() && contact != route.Local {
+		if l.isIdle() && contact != route.Local { // no command goes around a lock, so each ends with its coordinator
 			t.jobs.Go(func() { p.watchCoordinator(id, l) })
 		}
 		if contact == route.Gone && l.isIdle() {

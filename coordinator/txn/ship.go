@@ -94,9 +94,6 @@ func (t *Txn) ship(scripts []*Shipment) (culprit *Shipment, _ error) {
 
 // Guest is the [TwoPhase] of shipped scripts. It prepares their calls at this node, under their coordinator's locks.
 type Guest struct {
-	// KnowsCauses is that of the scripts' [forward.Exec].
-	KnowsCauses bool
-
 	p       *Participant
 	req     quorum.Request
 	slots   map[uint16]bool
@@ -107,7 +104,7 @@ type Guest struct {
 
 // runShipped is prepareCommands for shipped scripts.
 func (p *Participant) runShipped(req quorum.Request, x *forward.Exec, isFirst bool) (g *Guest, err error) {
-	g = &Guest{KnowsCauses: x.KnowsCauses, p: p, req: req, slots: map[uint16]bool{}, blind: map[quorum.KeyID]bool{}}
+	g = &Guest{p: p, req: req, slots: map[uint16]bool{}, blind: map[quorum.KeyID]bool{}}
 	scripts := make([]Shipment, len(x.Commands))
 	for i, cmd := range x.Commands {
 		scripts[i], g.slots[cmd.Slot] = Shipment{Slot: cmd.Slot, DB: cmd.DB, Args: cmd.Args[1:]}, true

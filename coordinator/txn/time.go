@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -48,7 +47,7 @@ func (t *twoPhase) Thaw() { t.thawLeaders(t.leaders) }
 
 func (t *twoPhase) thawLeaders(leaders []*leader) {
 	for _, l := range leaders {
-		l.thaws = l.messages > 0 && (l.node == "" || t.m.peers.Speaks(l.node, peer.VersionTxnTime))
+		l.thaws = l.messages > 0
 	}
 }
 

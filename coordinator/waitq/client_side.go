@@ -162,17 +162,6 @@ func (d *ClientSide) WakeClient(wakeup Wakeup) {
 	}
 }
 
-// WakeHeldAt wakes the clients that are held back at a leader.
-func (d *ClientSide) WakeHeldAt(leader string) {
-	for _, c := range d.clients {
-		for i := range c.Places {
-			if p := &c.Places[i]; p.held && p.leader == leader {
-				c.Wake(i)
-			}
-		}
-	}
-}
-
 // SessionLost records that a leader has not known a session, or has not answered one of its
 // messages.
 func (d *ClientSide) SessionLost(leader string, session uint64) {

@@ -71,7 +71,7 @@ const (
 	flagLeft = 1 << iota
 	flagLast
 	flagSeen
-	flagHeld // the previous release ignores it
+	flagHeld
 
 	minPlace    = 20 // bytes
 	minChange   = minPlace + 4

@@ -15,7 +15,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // configure sets up CONFIG's parameters.
@@ -83,11 +82,6 @@ func (a *Admin) setInCluster(c *dispatch.Caller, args [][]byte, list []Parameter
 	changes, err := a.config.checkForCluster(list)
 	if len(changes) == 0 {
 		return err
-	}
-	if least, set := changes[minReplicasName]; set && least != "0" && len(c.Server.AllOthers()) > 0 {
-		if err := c.Keys.Env.CheckUpgraded(peer.VersionMinReplicas, minReplicasName); err != nil {
-			return err
-		}
 	}
 	if err := c.ConfirmLogin(args); err == nil {
 		return a.config.cluster.Set(c.Context, changes)

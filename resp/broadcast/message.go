@@ -72,8 +72,6 @@ type Peers interface {
 	// Call is like Send, but calls done with the answer however late that is, or with nil if the message
 	// may be lost. done must not block or keep the answer, and may run before Call returns.
 	Call(member string, message []byte, done func(answer []byte))
-	// Resends reports whether a publication that cannot be sent to a member now is sent later.
-	Resends(member string) bool
 	// Reaches reports whether a member is expected to get what is sent now, if only after a pause.
 	Reaches(member string) bool
 	// IsPrompt reports whether a member is up and in service, so that clients may wait for it.

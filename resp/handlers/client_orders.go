@@ -11,7 +11,6 @@ import (
 	"github.com/dynaring/dynaring/resp/broadcast"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/session"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
@@ -30,9 +29,6 @@ const (
 func checkOrders(c *dispatch.Caller, args [][]byte) error {
 	if len(c.Server.AllOthers()) == 0 {
 		return nil
-	}
-	if !c.Server.Cluster.Upgraded(peer.VersionClientOrders) {
-		return command.Fault("some nodes run the previous release")
 	}
 	if c.ConfirmLogin(args) != nil { // no other node could revert the order
 		return command.Fault("this node has yet to confirm the login with a majority of the cluster")

@@ -322,7 +322,7 @@ func (m *migration) sendGroups(groups []group) error {
 	for i := 0; i < len(groups) && m.broken == nil; i++ {
 		var reads [][][]byte
 		for _, k := range groups[i].keys {
-			for _, name := range []string{command.Watch, m.dumpCommand(), "pttl"} {
+			for _, name := range []string{command.Watch, "ddump", "pttl"} {
 				reads = append(reads, [][]byte{[]byte(name), k})
 			}
 		}

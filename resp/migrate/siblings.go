@@ -6,19 +6,10 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 // A key goes with all its siblings, or stays (invariant: no dropped sibling).
-
-// dumpCommand returns the command that reads a key.
-func (m *migration) dumpCommand() string {
-	if m.c.Pipeline().Env.Upgraded(peer.VersionSiblings) {
-		return "ddump"
-	}
-	return "dump"
-}
 
 // isUnknownPayload reports whether a server has refused a RESTORE because it cannot hold siblings. The replies are
 // those of Redis, of an older dynaring, and of one in the middle of its upgrade.

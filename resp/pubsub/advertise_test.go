@@ -24,7 +24,6 @@ type link struct {
 
 func (l *link) InOtherSites() []string  { return nil }
 func (l *link) Others() []string        { return []string{"other"} }
-func (l *link) Resends(string) bool     { return false }
 func (l *link) Reaches(string) bool     { return true }
 func (l *link) IsPrompt(string) bool    { return true }
 func (l *link) MayBeBypassed() bool     { return l.wasPaused }

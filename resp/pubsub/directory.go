@@ -43,8 +43,8 @@ func (r *recipient) wants(kind output.ChannelKind, channel []byte) bool {
 
 // mayReach reports whether a member is connected, or may soon be again and then gets what it is sent now.
 // Otherwise it catches up from the backlog.
-func (d *directory) mayReach(member string, r *recipient) bool {
-	return r.connection != 0 || time.Since(r.lostAt) < backlogTime && d.peers.Resends(member)
+func (d *directory) mayReach(r *recipient) bool {
+	return r.connection != 0 || time.Since(r.lostAt) < backlogTime
 }
 
 func (d *directory) uptime() time.Duration { return time.Since(d.start) }
@@ -79,7 +79,7 @@ func (d *directory) route(members []string, kind output.ChannelKind, channel, me
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, member := range members {
-		if r := d.connect(member); d.mayReach(member, r) && r.wants(kind, channel) {
+		if r := d.connect(member); d.mayReach(r) && r.wants(kind, channel) {
 			to = append(to, member)
 		}
 	}

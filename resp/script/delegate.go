@@ -111,7 +111,7 @@ func (s *Runner) collectAll(jobs []*Job, outcome []byte) error {
 }
 
 // RunDelegated runs and commits the scripts of a hot slot for another node. c is a client without a connection.
-func (s *Runner) RunDelegated(c *dispatch.Caller, req *delegate.Request, scripts []dispatch.Invocation, knowsCauses bool) *delegate.Response {
+func (s *Runner) RunDelegated(c *dispatch.Caller, req *delegate.Request, scripts []dispatch.Invocation) *delegate.Response {
 	defer s.Delegate.Manager.BeginDelegated().End()
 	jobs := make([]*Job, len(scripts))
 	for i, script := range scripts {
@@ -125,13 +125,13 @@ func (s *Runner) RunDelegated(c *dispatch.Caller, req *delegate.Request, scripts
 	if !bytes.Equal(librariesOf(jobs), req.Libraries) {
 		return &delegate.Response{}
 	}
-	if err := s.commitDelegated(c, jobs, req.Hot, knowsCauses); err != nil {
+	if err := s.commitDelegated(c, jobs, req.Hot); err != nil {
 		return &delegate.Response{InDoubt: txn.MayHaveCommitted(err)}
 	}
 	return &delegate.Response{Replies: [][]byte{req.Hot.Outcome}, HadCompany: req.Hot.HadCompany}
 }
 
-func (s *Runner) commitDelegated(c *dispatch.Caller, jobs []*Job, d *txn.Delegated, knowsCauses bool) error {
+func (s *Runner) commitDelegated(c *dispatch.Caller, jobs []*Job, d *txn.Delegated) error {
 	o := optionsFor(jobs)
 	if !s.Delegate.Manager.AcceptsDelegated(d, c.Session.Quorum, len(o.Slots)) {
 		return errUnfit
@@ -151,7 +151,7 @@ func (s *Runner) commitDelegated(c *dispatch.Caller, jobs []*Job, d *txn.Delegat
 			if !j.suitsDelegate() {
 				return errUnfit
 			}
-			d.Outcome = codec.AppendBytes(d.Outcome, j.appendOutcome(nil, knowsCauses))
+			d.Outcome = codec.AppendBytes(d.Outcome, j.appendOutcome(nil))
 		}
 		return nil
 	})

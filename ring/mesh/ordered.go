@@ -50,26 +50,9 @@ type path struct {
 }
 
 // CallInOrder is [Peers.Call] for an ordered request. done gets the first outcome. After an error, the request
-// may still take effect, but not after a later one. A member of the previous release is called directly.
+// may still take effect, but not after a later one.
 func (m *Mesh) CallInOrder(to string, d Delivery, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
-	if !m.TakesOrdered(to) {
-		m.Peers.Call(to, peer.Foreground, kind, body, deadline, done)
-		return
-	}
 	m.queueTo(to).add(d, kind, body, deadline, done)
-}
-
-// TakesOrdered reports whether both this node and a member know ordered requests. Without a connection, gossip tells.
-func (m *Mesh) TakesOrdered(name string) bool {
-	connection := m.Peers.Connection(name)
-	switch {
-	case m.Peers.Speaks(name, peer.VersionOrdered):
-		return true
-	case connection != 0 && m.Peers.Connection(name) == connection:
-		return false
-	}
-	members := m.View().Members
-	return peer.Version(min(members[name].Newest, members[m.Self].Newest)) >= peer.VersionOrdered
 }
 
 func (m *Mesh) queueTo(name string) *sendQueue {
@@ -89,11 +72,7 @@ func (m *Mesh) relayTo(name string) string {
 	if m.Relays == nil {
 		return ""
 	}
-	via := m.Relays.RelayTo(name)
-	if via == "" || !m.Peers.Speaks(via, peer.VersionOrdered) || !m.TakesOrdered(name) {
-		return ""
-	}
-	return via
+	return m.Relays.RelayTo(name)
 }
 
 // HasPath reports whether a member can be expected to answer ordered requests.
@@ -121,9 +100,6 @@ type member struct {
 func (m member) path() path {
 	if via := m.relayTo(m.name); via != "" {
 		return path{via, m.Peers.Connection(via)}
-	}
-	if !m.Peers.Speaks(m.name, peer.VersionOrdered) {
-		return path{}
 	}
 	return path{connection: m.Peers.Connection(m.name)}
 }

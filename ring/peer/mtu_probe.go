@@ -30,7 +30,7 @@ func (p *Peers) needsProbe(ended *link, err error) bool {
 	if ended == nil { // the other end may be the first to give up on the handshake
 		return (isSilence(err) || errors.Is(err, io.EOF)) && p.opt.TLS().Config != nil
 	}
-	return ended.version >= VersionMTUProbe && !ended.leaving.Load()
+	return !ended.leaving.Load()
 }
 
 // keepProbing probes the path to a peer when that is due, and for as long as it loses large packets, until ctx ends.

@@ -20,12 +20,12 @@ type Version uint8
 // The versions that this program speaks: its own and that of the previous release, which allows a
 // rolling upgrade. A node without a version in this range is refused in the handshake.
 const (
-	Newest Version = 10
-	Oldest Version = 9
+	Newest Version = 11
+	Oldest Version = 10
 )
 
 // OldestRelease is the first release that speaks Oldest.
-const OldestRelease = "0.14.0"
+const OldestRelease = "0.15.0"
 
 // Range is the versions that a node speaks, both ends included.
 type Range struct{ Oldest, Newest Version }

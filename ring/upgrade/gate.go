@@ -45,19 +45,6 @@ func (g *Gate) Upgraded(version peer.Version) bool {
 	return VersionsOf(v.Members[g.mesh.Self]).Oldest >= version || v.Ring != nil && v.Speaks(uint8(version))
 }
 
-// IsHeld reports whether this node, or a member whose release is known, does not speak a version.
-func (g *Gate) IsHeld(version peer.Version) bool {
-	if g.Upgraded(version) {
-		return false
-	}
-	for _, m := range g.mesh.View().Members {
-		if VersionsOf(m).Newest < version {
-			return true
-		}
-	}
-	return g.speaks.Newest < version
-}
-
 // Require bars nodes that do not speak a version from joining. They could not take over their
 // share of the data, and would disable that version's features for the whole cluster.
 func (g *Gate) Require(version peer.Version) {
@@ -65,17 +52,6 @@ func (g *Gate) Require(version peer.Version) {
 		if g.required.CompareAndSwap(was, uint32(version)) {
 			wakeup.Signal(g.raised)
 		}
-	}
-}
-
-// Follow returns Upgraded for a version that changes how the nodes work together. Once true, it turns false only for a member that is
-// known to be older, and not for one that has only just joined.
-func (g *Gate) Follow(version peer.Version) func() bool {
-	var wasUpgraded atomic.Bool
-	return func() bool {
-		isUpgraded := g.Upgraded(version) || wasUpgraded.Load() && !g.IsHeld(version)
-		wasUpgraded.Store(isUpgraded)
-		return isUpgraded
 	}
 }
 

@@ -10,13 +10,13 @@ import (
 // The release that speaks [peer.Newest], and the one that speaks [peer.Oldest]. A patch release changes
 // neither protocol nor format, so they have no patch number.
 const (
-	ThisRelease     = "0.15"
-	PreviousRelease = "0.14"
+	ThisRelease     = "0.16"
+	PreviousRelease = "0.15"
 )
 
 // PreviousFormat is the newest format that the previous release opens. It is below [storage.Format] only if this
 // release stores new bytes.
-const PreviousFormat = storage.FormatSiblingRows
+const PreviousFormat = storage.Format
 
 var versionSyntax = regexp.MustCompile(`^v?(\d+\.\d+)(\.\d+([+-].+)?)?$`)
 

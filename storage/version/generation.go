@@ -124,7 +124,7 @@ func nextGeneration(expiry *Field, m Mint, shows bool) (gen Generation, write bo
 	case !alive:
 		// Later writes by others, which did not know of the expiry, belong to the new
 		// generation too.
-		return Generation{Begin: min(max(m.Time, hlc.TimestampAt(m.Now)), gen.Begin)}, true // a write may be backdated
+		return Generation{Begin: min(max(m.Time, hlc.TimestampAt(m.Now)), gen.Begin)}, true // a transaction may have an earlier time
 	}
 	// A new collection keeps Begin, even if it is 0: another replica may have started a new
 	// generation, which would hide fields that this write had not seen.

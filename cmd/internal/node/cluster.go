@@ -102,7 +102,6 @@ func (c cluster) Call(member string, message []byte, done func(answer []byte)) {
 }
 
 func (c cluster) Connection(member string) int64 { return c.n.mesh.Connection(member) }
-func (c cluster) Resends(member string) bool     { return c.n.mesh.TakesOrdered(member) }
 
 func (c cluster) ScriptStore(k scriptstore.Kind) *scriptstore.Store { return c.n.scripts.Current(k) }
 func (c cluster) StoreScripts(k scriptstore.Kind, items ...scriptstore.Item) error {

@@ -9,21 +9,6 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
-// passwordUpgrade is the version gate of the cluster's password.
-type passwordUpgrade struct{ node *Node }
-
-func (u passwordUpgrade) IsHeld() bool { return u.node.gate.IsHeld(peer.VersionClusterPassword) }
-
-func (u passwordUpgrade) MayStore() bool {
-	upgraded := u.node.gate.Upgraded(peer.VersionClusterPassword)
-	if upgraded {
-		u.node.gate.Require(peer.VersionClusterPassword)
-	}
-	return upgraded
-}
-
-func (u passwordUpgrade) Changed() <-chan struct{} { return u.node.mesh.Gossip.Changed() }
-
 // allConnected reports whether this node is connected to the members of all sites.
 func (n *Node) allConnected() bool {
 	return !slices.ContainsFunc(n.mesh.AllOthers(n.mesh.View().Ring), func(name string) bool { return !n.mesh.Peers.Up(name) })

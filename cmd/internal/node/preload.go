@@ -34,9 +34,6 @@ const (
 	preloadGrace = 3 * time.Second
 )
 
-// firstWithPreload is the protocol version of the first release whose nodes wait for the founder.
-const firstWithPreload peer.Version = 10
-
 // Preloader loads the first data of a new cluster.
 type Preloader interface {
 	// Source returns what there is to load, or "". unfinished is the source of an earlier start that has not
@@ -140,7 +137,7 @@ func (n *Node) awaitFounder(ctx context.Context, f identity.Founding) {
 func (n *Node) allHaveWaited(f identity.Founding) bool {
 	members := n.mesh.View().Ring.Everyone()
 	isLater := func(m ring.Member) bool { return !f.Includes(m.Actor) }
-	return len(members) == 1 || !slices.ContainsFunc(members, isLater) && n.gate.Upgraded(firstWithPreload)
+	return len(members) == 1 || !slices.ContainsFunc(members, isLater)
 }
 
 // servePreloader runs the Preloader against a server of its own, which only this process can reach. What restricts

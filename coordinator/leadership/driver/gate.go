@@ -101,14 +101,6 @@ func (g *gate) set(slot uint16, at int64, open uint64) {
 	}
 }
 
-// wasOpenAfter reports whether one of some slots may have been open after a time.
-func (g *gate) wasOpenAfter(slots []uint16, after int64) bool {
-	return slices.ContainsFunc(slots, func(slot uint16) bool {
-		word := g.slots[slot].Load()
-		return word&isOpen != 0 || timeOf(word) > after
-	})
-}
-
 func (g *gate) markCommitted(slots []uint16) {
 	for _, slot := range slots {
 		g.slots[slot].Or(committed)

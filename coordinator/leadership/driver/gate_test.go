@@ -52,9 +52,6 @@ func TestClosedGateKeepsCommandsAndMarks(t *testing.T) {
 	if epoch := g.updated[7].Load(); epoch != 5 {
 		t.Errorf("the epoch has gone back to %d", epoch)
 	}
-	if !g.wasOpenAfter(slots, 199) || g.wasOpenAfter(slots, 200) {
-		t.Error("the slots should have been open until 200")
-	}
 }
 
 // Once a closed slot is idle, a rival may lead it. So no command may be inside until it opens again.

@@ -1,7 +1,6 @@
 package driver
 
 import (
-	"slices"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/leadership"
@@ -24,20 +23,10 @@ type Tenure struct {
 	Term leadership.Term
 }
 
-// Order says how a read or a blind write can run on a slot.
-type Order uint8
-
-// The values of Order.
-const (
-	MustWait  Order = iota // for the slot's leadership
-	Ordered                // this node leads the slot
-	Unordered              // it does not, but a node fails, for which such commands do not wait
-)
-
 // Lead makes this node the only one that updates some slots. It tries again for as long as its patience lasts, and
 // then fails with route.ErrBusy. A node that has no witness gets a Tenure without a term, which is enough at W = 1.
 func (n *Node) Lead(slots []uint16, patience time.Duration) (Tenure, error) {
-	t, result := n.acquire(slots, patience, func() bool { return false })
+	t, result := n.acquire(slots, patience)
 	switch result {
 	case leadership.Retry:
 		return t, route.ErrBusy
@@ -48,27 +37,13 @@ func (n *Node) Lead(slots []uint16, patience time.Duration) (Tenure, error) {
 	return t, nil
 }
 
-// OrderOf says what EnterOrder would do.
-func (n *Node) OrderOf(slot uint16) Order {
-	n.refresh()
-	switch {
-	case n.gate.leads(slot):
-		return Ordered
-	case n.hasFailure(slot):
-		n.host.CatchUpClock()
-		return Unordered
-	}
-	return MustWait
-}
-
-// EnterOrder is Lead for reads and blind writes. They keep the order of the slot's other commands while no node fails
-// (invariant: linearizability). With bypass, or beside a failure, they go ahead without a term.
+// EnterOrder is Lead for reads and blind writes, which keep the order of the slot's other commands (invariant: linearizability).
+// With bypass, or without a witness, they go ahead without a term.
 func (n *Node) EnterOrder(slots []uint16, bypass bool) (Tenure, error) {
 	if t, ok := n.enter(slots); ok {
 		return t, nil
 	}
-	goAhead := func() bool { return bypass || n.hasFailure(slots...) }
-	for began := time.Now(); !goAhead(); {
+	for began := time.Now(); !bypass; {
 		if time.Since(began) >= Patience || n.router.Status("").IsEjected() {
 			return Tenure{}, route.ErrBusy
 		}
@@ -77,7 +52,7 @@ func (n *Node) EnterOrder(slots []uint16, bypass bool) (Tenure, error) {
 		case <-time.After(route.PollInterval):
 			continue
 		}
-		switch t, result := n.acquire(slots, QueueWait, goAhead); result {
+		switch t, result := n.acquire(slots, QueueWait); result {
 		case leadership.OK:
 			return t, nil
 		case leadership.NoWitness:
@@ -97,11 +72,6 @@ func (n *Node) Release(slots []uint16) {
 
 // NoteCommit records that a transaction commits under its Tenure, while another node sends the copies.
 func (n *Node) NoteCommit(slots []uint16) { n.gate.markCommitted(slots) }
-
-// MayHaveLedAfter reports whether this node may have led one of some slots after a time, in Unix ms.
-func (n *Node) MayHaveLedAfter(slots []uint16, after int64) bool {
-	return n.gate.wasOpenAfter(slots, after)
-}
 
 // Confirm returns the slots on which a rival may have missed an update: see [leadership.Confirm].
 func (n *Node) Confirm(c leadership.Confirm) leadership.Slots {
@@ -168,14 +138,13 @@ func (n *Node) enterAnyway(slots []uint16) Tenure {
 // acquire claims slots until it has entered them. A claim that has begun may outlast its patience, or none would succeed
 // over a slow link. That cannot deadlock with the locks that the caller holds elsewhere: members answer each step of a claim
 // within QueueWait, and name the slots that are unfinished instead of waiting for them.
-func (n *Node) acquire(slots []uint16, patience time.Duration, giveUp func() bool) (Tenure, leadership.Result) {
+func (n *Node) acquire(slots []uint16, patience time.Duration) (Tenure, leadership.Result) {
 	if t, ok := n.enter(slots); ok {
 		return t, leadership.OK
 	}
-	n.CheckUpgrade()
 	began := time.Now()
 	claim := leadership.Acquire{Slots: leadership.SlotsOf(slots), Since: began.UnixMilli()}
-	mustStop := func() bool { return giveUp() || n.router.Status("").IsEjected() || time.Since(began) >= wire.MaxBusy }
+	mustStop := func() bool { return n.router.Status("").IsEjected() || time.Since(began) >= wire.MaxBusy }
 	for time.Since(began) < patience && !mustStop() {
 		claim.ID = n.newID()
 		switch o := n.await(claim.ID, claim, slots, mustStop); {
@@ -191,14 +160,4 @@ func (n *Node) acquire(slots []uint16, patience time.Duration, giveUp func() boo
 		}
 	}
 	return Tenure{}, leadership.Retry
-}
-
-// hasFailure reports whether a failing node may hold up the leadership of slots: an owner, or the coordinator of a transaction.
-func (n *Node) hasFailure(slots ...uint16) bool {
-	if n.HoldsWrites() { // then they wait for a takeover, as updates do
-		return false
-	}
-	r := n.router.Ring()
-	hasFailingOwner := func(slot uint16) bool { return n.router.AnyStatus(r.Lookup(slot).Owners, route.Status.IsFailing) }
-	return slices.ContainsFunc(slots, hasFailingOwner) || n.router.Status("").IsEjected() || n.router.AnyMayBePaused()
 }

@@ -58,7 +58,10 @@ func (n *Node) RequestLease(ctx context.Context, owners []string) *leadership.Te
 }
 
 // Leads reports whether a slot is open to this node's updates.
-func (n *Node) Leads(slot uint16) bool { return n.gate.leads(slot) }
+func (n *Node) Leads(slot uint16) bool {
+	n.refresh()
+	return n.gate.leads(slot)
+}
 
 // LeaseHolder comes after this node has stored a write to a slot, and before it acknowledges that. It returns a node whose
 // lease must end first, with [Node.EndLease]; "": there is none left.
@@ -134,8 +137,8 @@ func (n *Node) tryRelease(holder string, r *release) bool {
 		return true
 	}
 	id = n.newID()
-	mayRevoke := func() bool { return !n.HoldsWrites() || n.IsAbsent(holder) } // rule 9 of package commitpoint
-	return r.isAwaited.Load() && mayRevoke() && succeeds(id, leadership.RevokeHolder{ID: id, Holder: holder}, Patience)
+	mayRevoke := r.isAwaited.Load() && n.IsAbsent(holder) // rule 9 of package commitpoint
+	return mayRevoke && succeeds(id, leadership.RevokeHolder{ID: id, Holder: holder}, Patience)
 }
 
 // releaseStalePromises spares later writes the wait for a holder, while that can be reached. It keeps only the promises

@@ -21,8 +21,6 @@ type Host interface {
 	RecoverRecords(within time.Duration) leadership.Slots
 	// CatchUpClock comes before this node judges expiries in another's place.
 	CatchUpClock()
-	// IsUpgraded reports whether all members speak [peer.VersionCommitPoint].
-	IsUpgraded() bool
 	// Revoked says that this node's terms are revoked up to one. It must not block.
 	Revoked(leadership.Term)
 	// Spawn runs a job in the background.
@@ -51,8 +49,7 @@ type Node struct {
 	newcomer   atomic.Bool
 	draining   atomic.Bool // mu.drains is not empty
 	usualClaim atomic.Pointer[usualClaim]
-	stopped    atomic.Bool   // Run has ended
-	holdsFrom  atomic.Uint64 // see upgrade.go
+	stopped    atomic.Bool // Run has ended
 
 	leaderless leaderlessWrites
 	releases   sync.Map // that are running: *release, by holder
@@ -61,7 +58,6 @@ type Node struct {
 	mu struct {
 		sync.Mutex
 		machine  *leadership.Machine
-		hasLed   bool // it has opened a slot
 		drains   []leadership.Drain
 		callers  map[leadership.ID]*caller
 		replies  map[leadership.ID]func(leadership.Answer)
@@ -175,7 +171,6 @@ func (n *Node) apply(action leadership.Action) (later func()) {
 func (n *Node) open(a leadership.Open, now int64) {
 	n.host.CatchUpClock()
 	n.gate.open(a.Slots, now)
-	n.mu.hasLed = n.mu.hasLed || len(a.Slots) > 0
 	if c := n.takeCaller(a.ID); c != nil {
 		n.gate.enterAnyway(c.slots)
 		c.done <- outcome{tenure: Tenure{Term: n.Terms().Own}}

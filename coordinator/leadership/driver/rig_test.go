@@ -27,10 +27,10 @@ type rigNode struct {
 	ring *ring.Ring
 	jobs *sync.WaitGroup
 
-	isUpgraded, isDown atomic.Bool
-	isCommitting       atomic.Bool   // it holds up each barrier
-	revoked            atomic.Uint64 // as the host has been told
-	revocations        atomic.Int32
+	isDown       atomic.Bool
+	isCommitting atomic.Bool   // it holds up each barrier
+	revoked      atomic.Uint64 // as the host has been told
+	revocations  atomic.Int32
 }
 
 // withThreeNodes runs a test on nodes that own all slots, with virtual time.
@@ -102,7 +102,6 @@ func (n *rigNode) AwaitCommits(time.Duration) leadership.Slots {
 
 func (n *rigNode) RecoverRecords(time.Duration) leadership.Slots { return nil }
 func (n *rigNode) CatchUpClock()                                 {}
-func (n *rigNode) IsUpgraded() bool                              { return n.isUpgraded.Load() }
 func (n *rigNode) Spawn(job func())                              { n.jobs.Go(job) }
 
 func (n *rigNode) Revoked(term leadership.Term) {

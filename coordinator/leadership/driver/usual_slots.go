@@ -60,7 +60,7 @@ func (n *Node) acquireUsualSlots() (ok bool) {
 			slots = append(slots, slot)
 		}
 	}
-	_, result := n.acquire(slots, QueueWait, func() bool { return false })
+	_, result := n.acquire(slots, QueueWait)
 	if result == leadership.OK {
 		n.Release(slots)
 	}

@@ -67,7 +67,6 @@ func (n *Node) refresh() {
 	if n.seen.ring.Load() == n.router.Ring() && n.seen.contact.Load() == direct.ContactEpoch() && !slices.ContainsFunc(n.Terms().Absent, n.isBack) {
 		return
 	}
-	n.CheckUpgrade()
 	var events []leadership.Event
 	n.mu.Lock()
 	r, contact := n.router.Ring(), direct.ContactEpoch()
@@ -94,7 +93,6 @@ func (n *Node) refresh() {
 // PeerConnected reports a new connection to a peer. A node that is just joining has led no slot, so it holds up no write
 // here (invariant: planned changes).
 func (n *Node) PeerConnected(node string) {
-	n.CheckUpgrade()
 	_, met := n.seen.met.LoadOrStore(node, true)
 	if r := n.router.Ring(); met || r == nil || r.Owned()[node] > 0 {
 		n.Step(leadership.Connected{})
@@ -180,7 +178,6 @@ func (n *Node) Run(ctx context.Context) {
 	for {
 		select {
 		case <-watch.C:
-			n.CheckUpgrade()
 			n.watchPeers(outages)
 			n.releaseStalePromises()
 			slow = n.followSlowNodes(slow)

@@ -2,6 +2,6 @@ apiVersion: v2
 name: dynaring
 description: Amazon's Dynamo as a server for Redis clients
 type: application
-version: 0.15.0
-appVersion: 0.15.0
+version: 0.16.0
+appVersion: 0.16.0
 keywords: [redis, dynamo, database]

@@ -22,7 +22,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []            # names of Secrets
 
-# The release that you upgrade from (--compatible-with), in quotes, such as "0.14". While it is set,
+# The release that you upgrade from (--compatible-with), in quotes, such as "0.15". While it is set,
 # you can go back to that release. Set it to "" to finish the upgrade.
 compatibleWith: ""
 

@@ -46,10 +46,6 @@ func (l *Loader) Run(ctx context.Context) error {
 		return nil
 	}
 	for p := new(progress); ; {
-		var upgraded <-chan struct{}
-		if l.situation().requirePass.isDue() || l.upgrade.IsHeld() {
-			upgraded = l.upgrade.Changed()
-		}
 		err := l.exclusively(ctx, func() error { return l.reconcile(ctx, p) })
 		switch {
 		case errors.Is(err, ErrRefused):
@@ -66,7 +62,6 @@ func (l *Loader) Run(ctx context.Context) error {
 		}
 		select {
 		case <-retry:
-		case <-upgraded:
 		case <-l.woken:
 		case <-l.table.Changes():
 		case <-ctx.Done():
@@ -175,7 +170,7 @@ func (l *Loader) change(ctx context.Context, do func(situation) (situation, erro
 		}
 		after = l.guard(after)
 		had, has := users.Default().Passwords(), after.users.Default().Passwords()
-		if !slices.Equal(had, has) && (len(after.history.Passwords.Seen) > 0 || l.upgrade.MayStore()) {
+		if !slices.Equal(had, has) {
 			after.history.Passwords = after.history.Passwords.afterChange(had, has)
 		}
 		if h := after.history; h.latest() != "" || len(h.Passwords.Seen) > 0 || h.Passwords.Version > 0 || h.MemberKey != "" {
@@ -189,9 +184,9 @@ func (l *Loader) change(ctx context.Context, do func(situation) (situation, erro
 	return after, err
 }
 
-// guard returns the situation once the node's requirepass has had the effect that the upgrade allows.
+// guard returns the situation once the node's requirepass has had its effect.
 func (l *Loader) guard(s situation) situation {
-	if s.passwordEffect() != keepPasswords && l.upgrade.MayStore() {
+	if s.passwordEffect() != keepPasswords {
 		return s.afterRequirePass()
 	}
 	return s

@@ -50,19 +50,16 @@ type Options struct {
 
 	// AllConnected reports whether this node is connected to all members. nil: they have a cluster secret.
 	AllConnected func() bool
-
-	Upgrade Upgrade
-	Table   Table
-	Store   Store
-	Parser  func() acl.Parser // with the server's commands and current settings
-	Logger  *slog.Logger
+	Table        Table
+	Store        Store
+	Parser       func() acl.Parser // with the server's commands and current settings
+	Logger       *slog.Logger
 }
 
 // Loader moves users and passwords between a node's settings and the cluster's table.
 type Loader struct {
 	table        Table
 	store        Store
-	upgrade      Upgrade
 	joining      bool
 	allConnected func() bool
 	parser       func() acl.Parser
@@ -88,7 +85,7 @@ type Loader struct {
 // New returns a Loader, which has to be opened before it changes anything.
 func New(o Options) *Loader {
 	l := &Loader{
-		table: o.Table, store: o.Store, upgrade: o.Upgrade, joining: o.Joining, allConnected: o.AllConnected, parser: o.Parser, log: o.Logger,
+		table: o.Table, store: o.Store, joining: o.Joining, allConnected: o.AllConnected, parser: o.Parser, log: o.Logger,
 		woken: make(chan struct{}, 1), busy: make(chan struct{}, 1), savedRows: map[string][]byte{},
 	}
 	l.mu.file, l.mu.requirePass.password = content{source: o.Source, users: acl.Initial()}, o.RequirePass

@@ -52,15 +52,7 @@ type register struct {
 	faults
 	users   *acl.Users // nil: never changed
 	history []byte
-	held    bool // some member runs the previous release
 }
-
-// upgrade is the register as an Upgrade.
-type upgrade struct{ *register }
-
-func (u upgrade) IsHeld() bool           { return u.held }
-func (u upgrade) MayStore() bool         { return !u.held }
-func (upgrade) Changed() <-chan struct{} { return nil }
 
 // table is one node's Table and Store.
 type table struct {
@@ -157,7 +149,7 @@ func (r *rig) open() *Loader {
 	r.Helper()
 	r.done = progress{}
 	r.loader = New(Options{
-		Source: r.source, RequirePass: r.requirePass, Joining: r.joining, Upgrade: upgrade{r.register}, AllConnected: r.allConnected,
+		Source: r.source, RequirePass: r.requirePass, Joining: r.joining, AllConnected: r.allConnected,
 		Table: &r.table, Store: &r.table, Parser: func() acl.Parser { return r.parser },
 		Logger: slog.New(slog.NewTextHandler(&r.log, nil)),
 	})

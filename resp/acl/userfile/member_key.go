@@ -71,13 +71,13 @@ func (l *Loader) PeerKeys() (prove, accept []string) { return l.situation().peer
 
 // needsMemberKey reports whether the users guard the client ports, and nothing guards the peer port.
 func (l *Loader) needsMemberKey(s situation) bool {
-	return l.allConnected != nil && s.history.MemberKey == "" && !letsEverybodyIn(s.users) && !l.upgrade.IsHeld()
+	return l.allConnected != nil && s.history.MemberKey == "" && !letsEverybodyIn(s.users)
 }
 
 // reconcileMemberKey makes the key, once all members can get it: one that is away would be locked out.
 func (l *Loader) reconcileMemberKey(ctx context.Context) error {
 	_, state := l.table.Users()
-	if state != login.Current || !l.needsMemberKey(l.situation()) || !l.allConnected() || !l.upgrade.MayStore() {
+	if state != login.Current || !l.needsMemberKey(l.situation()) || !l.allConnected() {
 		return nil
 	}
 	_, err := l.change(ctx, func(s situation) (situation, error) {

@@ -12,7 +12,7 @@ type passwordHistory struct {
 	Seen   []digest // the passwords that have been requirepass, the newest last
 	Latest digest   `json:",omitempty"` // that of the last change; "" if that has left none, or several
 	// Merged is the default user as the upgrade has left it. While it is unchanged, further members
-	// add the passwords that they had under the previous release.
+	// add the passwords that they had under a release before 0.15.
 	Merged digest `json:",omitempty"`
 
 	Version uint64   `json:",omitempty"` // counts the changes of the passwords, whatever has made them
@@ -38,7 +38,7 @@ func (h passwordHistory) has(hash acl.PasswordHash) bool {
 type origin string
 
 const (
-	fromUpgrade origin = ""         // the node served clients with it under the previous release
+	fromUpgrade origin = ""         // the node served clients with it under a release before 0.15
 	fromNewDisk origin = "new disk" // it may be of any age
 	fromRecord  origin = "record"   // the node knows which one it had before
 )
@@ -136,7 +136,7 @@ func (s situation) passwordEffect() effect {
 }
 
 // isOverruled reports whether the file keeps the node's requirepass from having any effect, as in
-// Redis. The previous release accepted both, so its clients may be using either.
+// Redis. Releases before 0.15 accepted both, so its clients may be using either.
 func (s situation) isOverruled() bool {
 	return s.requirePass.record.Origin != fromUpgrade && s.hasOnlyFilePasswords() &&
 		!s.file.repeatsRequirePass && !slices.Contains(s.file.users.Default().Passwords(), s.requirePass.hash())

@@ -2,7 +2,6 @@ package userfile
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -200,19 +199,22 @@ func (r *rig) wantPending(want string) {
 	}
 }
 
+// openOldDirectory starts the node on the directory of a release in which each node had a requirepass of its own.
+func (r *rig) openOldDirectory(password string) {
+	r.Helper()
+	r.rows, r.joining, r.requirePass = map[string][]byte{}, false, password
+	r.open()
+}
+
 func TestUpgradeMergesPasswords(t *testing.T) {
 	t.Parallel()
-	cluster := &register{held: true}
-	passwords := []string{"1", "2", "", "3"}
-	nodes := nodesWithPasswords(t, cluster, passwords...)
-	nodes[0].setUser("ann")
-	for i, n := range nodes {
-		n.wantPending(passwords[i])
-		if cluster.history != nil || len(n.rows[passwordRecordKey]) > 0 || !errors.Is(n.loader.SetPassword(t.Context(), "3"), errHeld) {
-			t.Fatal("a held upgrade stores a password")
-		}
+	cluster, nodes := new(register), []*rig(nil)
+	for _, password := range []string{"1", "2", "", "3"} {
+		n := &rig{TB: t, parser: acl.Parser{Commands: new(acl.Catalog)}, table: table{register: cluster, initial: acl.Initial()}}
+		n.openOldDirectory(password)
+		nodes = append(nodes, n)
 	}
-	cluster.held = false
+	nodes[0].setUser("ann")
 	wantProblems(nodes[:3], "", "", "")
 	nodes[2].wantLogins("ann: default:12")
 	nodes[0].restartWithPassword("2")
@@ -377,10 +379,9 @@ func TestEveryChangeReplacesPasswordsOfFile(t *testing.T) {
 func TestUpgradeKeepsRequirePassBesideFile(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, "user default on >2")
-	r.held = true
-	r.restartWithPassword("1")
+	r.restartWithPassword("")
+	r.openOldDirectory("1")
 	r.wantPending("1")
-	r.held = false
 	for range 2 {
 		r.restartWithPassword("1")
 		r.wantLogins("default:12")

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/acl/login"
 )
@@ -17,39 +16,20 @@ const passwordRecordKey = "requirepass"
 // that change. What it learns afterwards may have happened later.
 const datingTime = 5 * time.Second
 
-// errHeld refuses a change that the nodes of the previous release would not obey.
-const errHeld = command.Fault("ERR the password was not changed: until all members are upgraded, and none has --compatible-with, " +
-	"each node has its own. Change requirepass in each node's configuration")
-
-// Upgrade tells how far the members are upgraded to the release in which requirepass is the cluster's.
-type Upgrade interface {
-	// IsHeld reports whether some member is known to run as the previous release.
-	IsHeld() bool
-	// MayStore reports whether all are known to be upgraded, and if so bars older nodes.
-	MayStore() bool
-	// Changed returns a channel that is closed when these results may have changed.
-	Changed() <-chan struct{}
-}
-
 // PendingPassword returns this node's requirepass while the cluster has yet to take it, and else "".
 // For that long it is one more password of the default user, at this node alone.
 func (l *Loader) PendingPassword() string {
 	s := l.situation()
-	if s.requirePass.password != "" && (s.passwordEffect() != keepPasswords || l.isHeld(s)) {
+	if s.requirePass.password != "" && s.passwordEffect() != keepPasswords {
 		return s.requirePass.password
 	}
 	return ""
 }
 
-// isHeld reports whether each node still has a requirepass of its own.
-func (l *Loader) isHeld(s situation) bool {
-	return len(s.history.Passwords.Seen) == 0 && l.upgrade.IsHeld()
-}
-
 // IsUnsettled reports whether the cluster has yet to take this node's requirepass, or to get a member key.
 func (l *Loader) IsUnsettled() bool {
 	s := l.situation()
-	return s.passwordEffect() != keepPasswords && !l.isHeld(s) || l.needsMemberKey(s) && l.allConnected()
+	return s.passwordEffect() != keepPasswords || l.needsMemberKey(s) && l.allConnected()
 }
 
 // PasswordIsIgnored reports whether the node was given a requirepass that the cluster has not taken.
@@ -61,9 +41,6 @@ func (l *Loader) PasswordIsIgnored() bool {
 // SetPassword is CONFIG SET requirepass: it replaces all passwords of the cluster's default user. With
 // "", that user needs none.
 func (l *Loader) SetPassword(ctx context.Context, password string) error {
-	if !l.upgrade.MayStore() {
-		return errHeld
-	}
 	l.warnOfNewline(password)
 	_, err := l.change(ctx, func(s situation) (situation, error) {
 		return s.withPasswords(requirePass{password: password}, nil), nil
@@ -156,14 +133,7 @@ func (l *Loader) reconcilePassword(ctx context.Context) error {
 	}
 	_, state := l.table.Users()
 	switch s := l.situation(); {
-	case l.isHeld(s):
-		if state == login.Current {
-			l.setPasswordRecord(passwordRecord{Origin: fromUpgrade})
-		}
 	case s.passwordEffect() != keepPasswords:
-		if !l.upgrade.MayStore() {
-			break
-		}
 		if _, err := l.change(ctx, func(s situation) (situation, error) { return s, nil }); err != nil {
 			return err
 		}

@@ -12,7 +12,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/resp/commands/datatype"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -37,7 +36,7 @@ var dumpCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Export a value with all its siblings", Cost: spec.ValueSize,
 		},
-		Gate: peer.VersionSiblings, Parse: parseDDump, Needs: ddumpProjection, Handler: ifExists(ddump),
+		Parse: parseDDump, Needs: ddumpProjection, Handler: ifExists(ddump),
 	},
 	{
 		Spec: spec.Spec{
@@ -225,9 +224,6 @@ func restoredValue(c *command.Call, now int64) (v rdb.Value, e command.Expiry, e
 	v, err = parsePayload(c.Env, c.Args[3])
 	if err = cmp.Or(err, c.CheckExpiry(e, now)); v.HasFieldExpiries() || v.HasSiblings() {
 		v = v.WithoutExpired(now)
-	}
-	if err == nil && rdb.HoldsSiblings(c.Args[3]) {
-		err = c.Env.RequireUpgraded(peer.VersionSiblings, "a payload of DDUMP")
 	}
 	if t := datatype.OfRDB(v.Kind); err == nil && t.Gate != 0 {
 		err = c.Env.RequireUpgraded(t.Gate, "a "+t.Title)

@@ -1,8 +1,6 @@
 package keycmd
 
 import (
-	"bytes"
-
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/commands/datatype"
@@ -23,11 +21,6 @@ var pageCommands = []command.Command{
 		Parse: parseStore, Handler: store, IgnoresIntent: true,
 	},
 	{
-		Spec: spec.Spec{Name: command.Fill, Arity: -8}, Internal: true,
-		Class: command.RMW, MayGrow: true, CopiesKey: true, Needs: fillProjection, NeedsBytes: command.NoBytes,
-		Parse: parseFill, Handler: fill, Event: fillEvent,
-	},
-	{
 		Spec: spec.Spec{Name: command.Drain, Arity: 3}, Internal: true,
 		Class: command.RMW, Handler: del, StepHandler: drainStep, Event: command.EventNamed(""),
 	},
@@ -42,9 +35,6 @@ func pageProjection(c *command.Call) version.Projection {
 func page(tx *command.Tx, c *command.Call) command.Reply {
 	tx.ShowStaged()
 	next, fields := readPage(tx.View(), c)
-	if err := c.Env.CheckCarried(nil, fields); err != nil {
-		return tx.Fail(err)
-	}
 	list := append(make([]command.Reply, 0, 2+3*len(fields)), command.Bulk(tx.WatchState()), command.Bulk(next))
 	for _, f := range fields {
 		list = append(list, command.Bulk(f.Name), command.Bulk(f.Value), command.Bulk(command.FieldArg(&f)))
@@ -123,39 +113,6 @@ func importPage(e *version.Edit, copied version.View) (length int) {
 		}
 	}
 	return length
-}
-
-func parseFill(c *command.Call) error {
-	_, err := command.ParseFillArgs(c.Args)
-	return err
-}
-
-func fillProjection(c *command.Call) version.Projection {
-	a, _ := command.ParseFillArgs(c.Args) // validated by Parse
-	return projectionOf(a.Kind, a.Fields)
-}
-
-// fill handles [command.Fill]. It answers how many fields the copy has.
-func fill(tx *command.Tx, c *command.Call) command.Reply {
-	a, _ := command.ParseFillArgs(c.Args)
-	e := version.Edit{Kind: a.Kind, Changes: a.Fields, Expires: true, Expiry: a.Expiry, IgnoresExpiry: true}
-	copied, exists := tx.Cell().View(0)
-	if exists && copied.Expiry() == a.Hidden && !tx.Exists() {
-		if int64(copied.Len()) < a.Length { // a page is lost with its disks
-			return tx.Fail(command.ErrChanged)
-		}
-	} else if e.Replace, copied = true, (version.View{}); a.Length > 0 || !bytes.Equal(tx.WatchState(), a.State) {
-		return tx.Fail(command.ErrChanged)
-	}
-	length := importPage(&e, copied)
-	tx.Edit(e)
-	tx.NoEvent = a.Expiry == a.Hidden
-	return command.Int(int64(length))
-}
-
-func fillEvent(c *command.Call, _ int) string {
-	a, _ := command.ParseFillArgs(c.Args)
-	return a.Event
 }
 
 // delStep leaves the work to [command.Drain].

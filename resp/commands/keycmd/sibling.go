@@ -8,7 +8,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/resp/commands/streamcmd"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
@@ -214,15 +213,7 @@ func dput(tx *command.Tx, c *command.Call) command.Reply {
 	case isCollection(tx): // the write would hide a collection that the client has not seen
 		return tx.Fail(errNeedsField(tx, "write", "DPUT key value FIELD"))
 	}
-	return writeWithContext(tx, c, replica.Change{Kind: replica.Put, Value: c.Args[2], Expiry: c.Expiry.At(tx.Now), Context: c.Context, Rule: ruleOfDPut(c)})
-}
-
-// ruleOfDPut marks a value as one of DPUT, once all members can read the mark.
-func ruleOfDPut(c *command.Call) version.Rule {
-	if c.Env.MayStore(peer.VersionSiblings) {
-		return version.Kept
-	}
-	return version.LastWriter
+	return writeWithContext(tx, c, replica.Change{Kind: replica.Put, Value: c.Args[2], Expiry: c.Expiry.At(tx.Now), Context: c.Context, Rule: version.Kept})
 }
 
 func ddel(tx *command.Tx, c *command.Call) command.Reply {

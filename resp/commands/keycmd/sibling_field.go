@@ -111,7 +111,7 @@ func dputField(tx *command.Tx, c *command.Call, value []byte) command.Reply {
 	e := version.Edit{Kind: k, Changes: []version.FieldChange{change}}
 	if value != nil {
 		if k != version.Set { // members have no values that could conflict
-			e.Rule = ruleOfDPut(c)
+			e.Rule = version.Kept
 		}
 		if err := tx.CheckLimits(&e, len(name)+len(value)+command.ElementBytes); err != nil {
 			return tx.Fail(err)

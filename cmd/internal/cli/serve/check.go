@@ -68,7 +68,7 @@ func checkUpgradedBound(c config.Config) error {
 		return nil // Validate reports the error
 	}
 	format, err := storage.ReadFormat(c.DataDir)
-	if c.HoldsUpgrade() || format != 0 && clusterconfig.PredatesMaxmemory(format) {
+	if format != 0 && clusterconfig.PredatesMaxmemory(format) {
 		return clusterconfig.ErrChooseBound
 	}
 	return err

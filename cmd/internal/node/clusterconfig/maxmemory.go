@@ -19,7 +19,7 @@ import (
 var ErrChooseBound = errors.New("maxmemory had no effect up to release 0.14. Now it bounds each node's data, and this cluster may hold more, " +
 	"so choose: set max-data too, to the size at which keys are to be evicted or writes refused; or remove maxmemory (docs/guide/cache.md)")
 
-// ignoredMaxmemoryName is the register's entry for that past. Release 0.14 keeps it, and does not read it.
+// ignoredMaxmemoryName is the register's entry for that past.
 const ignoredMaxmemoryName = "ignored-maxmemory"
 
 // firstWithMaxmemory is the protocol version of the first release that obeys maxmemory.

@@ -523,7 +523,7 @@ func (c *Config) AddrModeIn(r *ring.Ring) string {
 // RingConfig returns the configuration of the ring for a cluster that this node founds.
 func (c Config) RingConfig() ring.Config {
 	r := ring.Config{N: c.N, Placement: c.Placement, Partitions: c.Partitions, Layout: ring.LayoutEven}
-	r.Standalone = c.AddrMode != ModeBoth && !c.HoldsUpgrade() // the previous release would not obey it
+	r.Standalone = c.AddrMode != ModeBoth
 	if r.Placement != ring.PlacementEqual {
 		r.Tokens = c.Tokens
 	}

@@ -140,7 +140,7 @@ func checkVersions(p *peer.Peers) error {
 	for _, s := range p.Stats() {
 		if s.OtherVersion {
 			return fmt.Errorf("this release cannot run beside member %s (%s). The data directory is unchanged: start the old release again, "+
-				"and upgrade all members to %s first; or stop all members, and then start them with this release", s.Name, s.Incompatible, peer.OldestRelease)
+				"and first upgrade all members to %s, without --compatible-with; or stop all members, and then start them with this release", s.Name, s.Incompatible, peer.OldestRelease)
 		}
 	}
 	return nil

@@ -65,32 +65,6 @@ func TestClusterPassword(t *testing.T) {
 	c.wantPassword("fourth", "first")
 }
 
-// TestPasswordsOfHeldUpgrade: while the upgrade is held, each node has its own password or none. Then
-// all nodes get all of them, until the next change.
-func TestPasswordsOfHeldUpgrade(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
-	released := slices.Clone(c.n(1).args)
-	c.n(1).args = append(c.n(1).args, holdFlag)
-	for i, password := range []string{"one", "two"} {
-		s := c.n(i + 2)
-		s.args, s.pass = append(s.args, "--requirepass", password), password
-	}
-	c.found()
-	c.n(2).awaitStatus(3, "other nodes ask for a password, but not n1")
-	c.n(2).awaitLogin("default", "two", "WRONGPASS")
-	_, err := c.n(2).try("CONFIG", "SET", "requirepass", "three")
-	wantError(t, err, "ERR the password was not changed:")
-
-	c.n(1).terminate()
-	c.n(1).args = released
-	c.n(1).start()
-	c.wantPassword("one", "guess")
-	c.wantPassword("two")
-	c.n(2).restartWithPassword("two")
-	c.wantPassword("two", "one")
-}
-
 // TestPasswordGuardsJoins: without a cluster secret, a new member needs the present password, and a
 // member that has missed a change of it does not.
 func TestPasswordGuardsJoins(t *testing.T) {

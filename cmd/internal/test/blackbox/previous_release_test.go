@@ -18,9 +18,9 @@ const previousFile = "cmd/internal/test/blackbox/testdata/previous"
 
 // The previous release, its data format and its peer protocol, and the protocol of this program.
 const (
-	previousRelease  = "0.14"
-	previousFormat   = 8
-	previousProtocol = 9
+	previousRelease  = "0.15"
+	previousFormat   = 9
+	previousProtocol = 10
 	newestProtocol   = previousProtocol + 1
 )
 

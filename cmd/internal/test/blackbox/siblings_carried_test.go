@@ -117,21 +117,21 @@ func TestRedisIsRefusedSiblingsByName(t *testing.T) {
 	}
 }
 
-// While an upgrade is held, DPUT leaves no mark, as in release 0.14.0. A backup still has all that DGET shows, and a
+// Before release 0.15.0, DPUT left no mark. A backup still has all that DGET shows, and a
 // restore shows plain reads no more than they saw. Redis gets the newest of such siblings, as it does of concurrent SETs.
 func TestBackupOfSiblingsWithoutTheMark(t *testing.T) {
 	t.Parallel()
-	held, upgraded, redis, dir := startCluster(t, 1, holdFlag).n(1), startCluster(t, 1).n(1), startRedisServer(t), t.TempDir()
-	sendAll(t, held.rdb(), "DPUT cart milk", "DPUT cart eggs", "DPUT hidden milk", "DPUT hidden tea PXAT 1")
+	s, redis, dir := startCluster(t, 1).n(1), startRedisServer(t), t.TempDir()
+	// These payloads of DDUMP have milk and eggs, and milk under a value that has expired.
+	s.do("RESTORE", "cart", "0", "\xc8\x00\x04eggs\x02\x00\x00\x04milk\x00\x00\x00\x06\x00\xa1zc\x90\x14,8\x18")
+	s.do("RESTORE", "hidden", "1", "\xc8\x00\x00\x02\x00\x00\x04milk\x00\x00\x00\x06\x00\xa6\xc4\xe1\xf1k\xba\xa6\xde", "ABSTTL")
 	const want = "cart: [eggs/false milk/false] eggs\nhidden: [milk/false] <nil>\n"
-	wantSummary(t, dynaring(t, "backup", dir, "-a", held.addr()), "Saved")
-	held.do("FLUSHALL")
-	for _, s := range []*server{held, upgraded} {
-		wantSummary(t, dynaring(t, "restore", dir, "-a", s.addr()), "Restored")
-		if got := describeSiblings(s, "cart", "hidden"); got != want {
-			t.Errorf("the cluster has\n%swant\n%s", got, want)
-		}
+	wantSummary(t, dynaring(t, "backup", dir, "-a", s.addr()), "Saved")
+	s.do("FLUSHALL")
+	wantSummary(t, dynaring(t, "restore", dir, "-a", s.addr()), "Restored")
+	if got := describeSiblings(s, "cart", "hidden"); got != want {
+		t.Errorf("the cluster has\n%swant\n%s", got, want)
 	}
 	wantSummary(t, dynaring(t, "restore", dir, "-a", redis.addr), "only the newest value")
-	wantSame(t, upgraded.addr(), redis.addr)
+	wantSame(t, s.addr(), redis.addr)
 }

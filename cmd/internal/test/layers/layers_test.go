@@ -130,7 +130,7 @@ var lines = [][]string{
 	{"replica/index/bloom", "replica/wire"},
 	{
 		"replica/cache", "replica/collection/overlay", "replica/collection/rank", "replica/collection/secondary",
-		"replica/index/keyage", "replica/merkle", "replica/panics", "replica/recent", "replica/unconfirmed",
+		"replica/index/keyage", "replica/merkle", "replica/panics", "replica/recent",
 	},
 	{"replica/budget", "replica/knobs"},
 

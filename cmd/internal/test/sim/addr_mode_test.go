@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
-	"github.com/dynaring/dynaring/ring/upgrade"
 )
 
 // The mode with which a cluster was founded holds at a node that comes with an empty disk and without the flag.
@@ -14,9 +13,8 @@ func TestClusterKeepsItsAddrMode(t *testing.T) {
 		founding func(*config.Config)
 		enabled  string
 	}{
-		"new":          {func(*config.Config) {}, "cluster_enabled:0"},
-		"with a flag":  {func(cfg *config.Config) { cfg.AddrMode = config.ModeBoth }, "cluster_enabled:1"},
-		"last release": {func(cfg *config.Config) { cfg.CompatibleWith = upgrade.PreviousRelease }, "cluster_enabled:1"},
+		"new":         {func(*config.Config) {}, "cluster_enabled:0"},
+		"with a flag": {func(cfg *config.Config) { cfg.AddrMode = config.ModeBoth }, "cluster_enabled:1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			configure := test.founding

@@ -9,13 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
-	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/ring/upgrade"
 )
 
-// These tests keep leaders holding writes while the members, their disks or their protocol change.
+// These tests keep leaders holding writes while the members or their disks change.
 
 // tallyPause is the time between two requests of a tallyLoad's client.
 const tallyPause = 50 * time.Millisecond
@@ -208,33 +205,4 @@ func TestFullDisksDropNoTerms(t *testing.T) {
 			})
 		})
 	}
-}
-
-// The last restart without --compatible-with makes all leaders hold their writes, amid writes that they have stored first.
-func TestLeadersBeginToHoldWritesUnderLoad(t *testing.T) {
-	flags := map[string]string{"eu1": upgrade.PreviousRelease, "eu2": upgrade.PreviousRelease, "eu3": upgrade.PreviousRelease}
-	configure := func(name string, cfg *config.Config) { cfg.CompatibleWith = flags[name] }
-	inSiteWith(t, 3, Options{Seed: *simSeed, Configure: configure}, func(s *siteRun) {
-		l := newTallyLoad(s, true)
-		for _, node := range s.Names() {
-			s.wantMet(s.status(node).Protocol == int(peer.Oldest), "the flag holds the upgrade")
-			l.during(allBut(s.Names(), node), func() {
-				delete(flags, node)
-				s.restart(node)
-			})
-			l.wantSums()
-		}
-		s.wantMet(s.status("eu1").Protocol == int(peer.Newest), "the upgrade ends")
-
-		healthy := []string{"eu2", "eu3"}
-		before := s.commitCounts(healthy...).Settled
-		l.during(healthy, func() {
-			s.mustFault(s.t, "freeze eu1")
-			time.Sleep(3 * time.Second)
-			s.mustFault(s.t, "thaw eu1")
-			time.Sleep(time.Second)
-		})
-		s.wantMet(s.commitCounts(healthy...).Settled > before, "some request loses its leader")
-		l.wantSums()
-	})
 }

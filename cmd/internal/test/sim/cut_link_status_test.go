@@ -99,11 +99,8 @@ func TestFailingNodeIsNoCutLink(t *testing.T) {
 }
 
 // INFO, which has the values of the metrics, shows a relay beside a cut link, and a takeover beside a frozen node.
-func TestLeadershipMetrics(t *testing.T) { inBothProtocols(t, testLeadershipMetrics) }
-
-func testLeadershipMetrics(t *testing.T, p protocol) {
+func TestLeadershipMetrics(t *testing.T) {
 	unjoined := func(cfg *config.Config) {
-		p.configure(cfg)
 		cfg.PipelineOrder = config.OrderSlot // a joined SET is never unordered
 	}
 	inSite(t, 3, unjoined, func(s *siteRun) {
@@ -142,11 +139,7 @@ func testLeadershipMetrics(t *testing.T, p protocol) {
 		}
 		s.Net.Heal()
 		s.awaitNoFindings("eu1")
-		growing := []string{"leader_takeovers", "revoked_terms"}
-		if p == storesFirst { // a SET does not wait for the takeover
-			growing = append(growing, "unordered_commands")
-		}
-		wantGrowth("freeze eu2", growing...)
+		wantGrowth("freeze eu2", "leader_takeovers", "revoked_terms")
 		s.Net.Thaw("eu2")
 	})
 }

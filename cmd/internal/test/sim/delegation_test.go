@@ -130,9 +130,7 @@ func (l *hotList) check(mayFail bool) {
 }
 
 // A script that runs at the leader of a hot slot runs exactly once. It does not fail for what happens to that leader.
-func TestHotScriptsRunOnce(t *testing.T) { inBothProtocols(t, testHotScriptsRunOnce) }
-
-func testHotScriptsRunOnce(t *testing.T, p protocol) {
+func TestHotScriptsRunOnce(t *testing.T) {
 	faults := []struct {
 		name, lines  string
 		mayFail      bool // the fault is that of a client's own node, or there are two
@@ -157,7 +155,7 @@ func testHotScriptsRunOnce(t *testing.T, p protocol) {
 						testenv.Long(t)
 					}
 					rng := rand.New(rand.NewPCG(seed, uint64(i)))
-					inSiteWith(t, nodes, p.options(rng.Uint64()), func(s *siteRun) {
+					inSiteWith(t, nodes, Options{Seed: rng.Uint64()}, func(s *siteRun) {
 						for trial := range 3 {
 							succeed(s.t, s.AwaitSettled())
 							s.awaitAllWell()

@@ -21,10 +21,8 @@ type eventsRig struct {
 	host *memnet.Host // of all clients
 }
 
-func withEventsRig(t *testing.T, test func(r eventsRig)) { withEventsRigOf(t, holdsWrites, test) }
-
-func withEventsRigOf(t *testing.T, p protocol, test func(r eventsRig)) {
-	inClusterWith(t, p.options(1), threeNodes, func(c *Cluster, _ func(string, ...string) (any, error)) {
+func withEventsRig(t *testing.T, test func(r eventsRig)) {
+	inClusterWith(t, Options{Seed: 1}, threeNodes, func(c *Cluster, _ func(string, ...string) (any, error)) {
 		succeed(t, c.AwaitSettled())
 		test(eventsRig{c, t, c.Net.Host("client", "127.0.2.30")})
 	})
@@ -251,13 +249,9 @@ func TestEventSettingReachesAllNodes(t *testing.T) {
 	})
 }
 
-// A crashed leader returns with writes that only it has stored. Its entries count in entries-added, and leave
-// no lag behind. Its delivery makes an entry pending again that was acknowledged meanwhile, which the table of
-// guarantees admits: it can be claimed and acknowledged as usual. A leader that holds its writes has stored none of them.
-func TestStreamAfterLeaderReturns(t *testing.T) { inBothProtocols(t, testStreamAfterLeaderReturns) }
-
-func testStreamAfterLeaderReturns(t *testing.T, p protocol) {
-	withEventsRigOf(t, p, func(r eventsRig) {
+// A leader that has crashed with writes that no other node has admitted brings back no entry, and makes none pending again.
+func TestStreamAfterLeaderReturns(t *testing.T) {
+	withEventsRig(t, func(r eventsRig) {
 		const streams = 9 // so that n3 leads some
 		for i := range streams {
 			r.do("n3", "XGROUP CREATE s%d g 0 MKSTREAM", i)
@@ -307,8 +301,8 @@ func testStreamAfterLeaderReturns(t *testing.T, p protocol) {
 				t.Errorf("s%d: %s", i, info)
 			}
 		}
-		if want := p == storesFirst; (late > 0) != want || (pendingAgain > 0) != want {
-			t.Errorf("%d entries have come late, and %d are pending again; want some of each: %v", late, pendingAgain, want)
+		if late > 0 || pendingAgain > 0 {
+			t.Errorf("%d entries have come late, and %d are pending again", late, pendingAgain)
 		}
 	})
 }

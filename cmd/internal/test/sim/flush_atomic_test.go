@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // flushedKeys fill more than one page in each half of a sweep.
@@ -261,18 +260,4 @@ func TestFlushIsCutOff(t *testing.T) {
 			})
 		})
 	}
-}
-
-// Beside the previous release a flush takes no lock, but still leaves only what its transaction writes after it.
-func TestFlushBesidePreviousRelease(t *testing.T) {
-	inFlushRig(t, Options{Seed: 1, Older: peer.VersionDatabaseLocks - 1}, []string{"n1", "n2", "n3"}, func(r flushRig) {
-		for flushed, way := range []string{"MULTI", "EVAL", "FLUSHDB"} {
-			r.insist("n2", eachKey("MSET", 1, "old")...)
-			flusher := r.client("n1")
-			if err := flushes[way](flusher); err != nil || r.flushState("n2", way, flushed) != "all" {
-				t.Errorf("%s has not flushed: %v", way, err)
-			}
-			flusher.Close()
-		}
-	})
 }

@@ -16,18 +16,12 @@ import (
 
 // settledCluster runs a test on a settled cluster, once for each seed.
 func settledCluster(t *testing.T, nodes int, seeds uint64, test func(t *testing.T, c *Cluster, rng *rand.Rand)) {
-	settledClusterOf(t, holdsWrites, nodes, seeds, test)
-}
-
-func settledClusterOf(t *testing.T, p protocol, nodes int, seeds uint64, test func(t *testing.T, c *Cluster, rng *rand.Rand)) {
 	for seed := *simSeed; seed < *simSeed+seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			defer startWatchdog(t.Name())()
 			cryptotest.SetGlobalRandom(t, seed)
 			simulate(t, func(t *testing.T) {
-				o := p.options(seed)
-				o.SyncLow, o.SyncHigh = 100*time.Microsecond, time.Millisecond
-				c := NewCluster(o)
+				c := NewCluster(Options{Seed: seed, SyncLow: 100 * time.Microsecond, SyncHigh: time.Millisecond})
 				defer func() { succeed(t, c.Close()) }()
 				for i := range nodes {
 					succeed(t, c.Start(fmt.Sprint("n", i+1)))

@@ -5,7 +5,6 @@ import (
 	"regexp"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -73,50 +72,38 @@ func TestHiccups(t *testing.T) {
 	}
 }
 
-// A leader that returns answers no update that its successor may have missed. Only such an update is uncertain, and
-// none if the leader holds its writes.
+// A leader that returns answers no update that its successor may have missed, and no update is uncertain.
 func TestBypassedLeaderGivesNoNumberTwice(t *testing.T) {
-	inBothProtocols(t, testBypassedLeaderGivesNoNumberTwice)
-}
-
-func testBypassedLeaderGivesNoNumberTwice(t *testing.T, p protocol) {
-	const minOutages, maxOutages, keys = 3, 40, 40
+	const outages, keys = 3, 40
 	for _, nodes := range []int{3, 5} {
-		inSite(t, nodes, p.configure, func(s *siteRun) {
+		inSite(t, nodes, nil, func(s *siteRun) {
 			var given sync.Map
-			var uncertain atomic.Int32
-			increment := func(node, key string, meetsOutage bool) {
+			increment := func(node, key string) {
 				client := s.newClient(node)
 				defer client.Close()
 				reply := FormatReply(client.Do("INCR", key))
-				if p == storesFirst && meetsOutage && strings.Contains(reply, "UNCERTAIN") {
-					uncertain.Add(1)
-				} else if _, twice := given.LoadOrStore(key+reply, true); twice || !strings.HasPrefix(reply, "(integer)") {
+				if _, twice := given.LoadOrStore(key+reply, true); twice || !strings.HasPrefix(reply, "(integer)") {
 					t.Errorf("INCR %s at %s: %s, given before: %v", key, node, reply, twice)
 				}
 			}
-			for outages := 0; outages < minOutages || p == storesFirst && uncertain.Load() == 0; outages++ {
-				if outages == maxOutages {
-					t.Error("no outage has met an update between its write and its copies")
-					return
-				}
+			for range outages {
 				var clients sync.WaitGroup
-				incrementAll := func(meetsOutage bool) {
+				incrementAll := func() {
 					for key := range keys {
 						time.Sleep(2 * minDelay) // so that the outage meets updates at each of their steps
 						for _, node := range []string{"eu1", sickNode} {
-							clients.Go(func() { increment(node, fmt.Sprint("n", key), meetsOutage) })
+							clients.Go(func() { increment(node, fmt.Sprint("n", key)) })
 						}
 					}
 				}
-				incrementAll(false)
+				incrementAll()
 				clients.Wait()
-				incrementAll(true)
+				incrementAll()
 				blackout := memnet.Defect{Loss: 1, Until: time.Now().Add(1200 * time.Millisecond)}
 				end := defect(blackout, blackout)(s)
 				for range 3 {
 					time.Sleep(400 * time.Millisecond)
-					incrementAll(false)
+					incrementAll()
 				}
 				end()
 				clients.Wait()

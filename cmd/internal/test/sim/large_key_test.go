@@ -12,7 +12,6 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // largeElements is how many elements make a key that takes several steps, under the least --request-memory.
@@ -281,17 +280,5 @@ func TestLargeKeyIsFlushedAfterCrash(t *testing.T) {
 		s.want(leader, "EXISTS next live", "(integer) 0")
 		s.want(leader, "RPUSH live new", "(integer) 1")
 		s.want(leader, "KEYS *", "[live]")
-	})
-}
-
-// A node of 0.14.0 could not read an intent. Beside one, a removal still works, and a copy is refused before it begins.
-func TestLargeKeyBesideOlderNode(t *testing.T) {
-	o := Options{Seed: *simSeed, Older: peer.VersionIntents - 1, Configure: func(_ string, c *config.Config) { withLeastMemory(c) }}
-	inSiteWith(t, 3, o, func(s *siteRun) {
-		s.want("eu1", "RPUSH live old", "")
-		s.growLarge("next")
-		s.want("eu1", "RENAME next live", "-ERR renaming or copying a key beyond --request-memory is refused until")
-		s.want("eu1", "LREM next 98 "+largeElement, "(integer) 98")
-		s.want("eu3", "LRANGE live 0 -1", "[old]")
 	})
 }

@@ -10,10 +10,8 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/test/sim/memdisk"
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -159,12 +157,4 @@ func TestLargeRestoreOutlivesItsNode(t *testing.T) {
 			s.want(origin, "LLEN live", fmt.Sprint("(integer) ", c.length))
 		})
 	}
-}
-
-func TestLargeRestoreBesideOlderNode(t *testing.T) {
-	o := Options{Seed: *simSeed, Older: peer.VersionIntents - 1, Configure: func(_ string, c *config.Config) { withLeastMemory(c) }}
-	inSiteWith(t, 3, o, func(s *siteRun) {
-		s.wantRestore("eu1", "-ERR the request needs more memory", "live", "0", largePayload(rdb.List))
-		s.want("eu2", "DBSIZE", "(integer) 0")
-	})
 }

@@ -3,19 +3,15 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 )
 
-// One-slot transactions that have reached no other node are whole or absent after their leader has lost
-// its disk, although later writes and repairs have used one of their keys (invariant: atomic commit). They are all
-// absent if the leader has held them.
-func TestLostDiskTearsNoTransaction(t *testing.T) { inBothProtocols(t, testLostDiskTearsNoTransaction) }
-
-func testLostDiskTearsNoTransaction(t *testing.T, p protocol) {
-	settledClusterOf(t, p, 3, 3, func(t *testing.T, c *Cluster, rng *rand.Rand) {
+// One-slot transactions that have reached no other node are absent after their leader has lost
+// its disk, although later writes and repairs have used one of their keys (invariant: atomic commit).
+func TestLostDiskTearsNoTransaction(t *testing.T) {
+	settledCluster(t, 3, 3, func(t *testing.T, c *Cluster, rng *rand.Rand) {
 		const slots = 30
 		r := newRoamer(t, c, 0, rng)
 		defer r.close()
@@ -69,42 +65,8 @@ func testLostDiskTearsNoTransaction(t *testing.T, p protocol) {
 				t.Errorf("slot %d has %s", slot, both)
 			}
 		}
-		if want := p == storesFirst; (whole > 0) != want {
-			t.Errorf("%d transactions have taken effect; want some: %v", whole, want)
-		}
-	})
-}
-
-// A second fault does tear a transaction that only its leader has stored. The leader restarts, passes one key on by read
-// repair, and loses its disk before anti-entropy has copied the other key.
-func TestSecondFaultTearsATransaction(t *testing.T) {
-	inClusterWith(t, storesFirst.options(1), threeNodes, func(c *Cluster, ask func(string, ...string) (any, error)) {
-		succeed(t, c.AwaitSettled())
-		tag := "{0}"
-		for i := 1; ; i++ { // until n1 leads the slot, and so mints the dot of a SET NX
-			if _, _ = ask("n2", "SET", tag, "x", "NX"); strings.Contains(FormatReply(ask("n2", "DGET", tag, "WITHCLOCKS")), "[n1 ") || i > 100 {
-				break
-			}
-			tag = fmt.Sprintf("{%d}", i)
-		}
-		c.mustFault(t, "cut n1|n2 n3")
-		patient := NewClient(c.Net.Host("patient", "127.0.2.31"), c.Node("n1").Addr(), requestTimeout)
-		defer patient.Close()
-		if reply := FormatReply(patient.Do("MSET", tag+"a", "x", tag+"b", "x")); !strings.HasPrefix(reply, "-UNCERTAIN") {
-			t.Fatalf("MSET at a leader that is cut off: %s", reply)
-		}
-		const delay = 50 * time.Millisecond // so that round trips decide the race, and not the scheduler
-		c.mustFault(t, "crash n1", fmt.Sprint("slow n1 n2 ", delay, " ", delay), "heal n1 n2", "start n1")
-		for began := time.Now(); !strings.HasSuffix(FormatReply(ask("n1", "DGET", tag+"a")), "[x]]"); time.Sleep(time.Millisecond) {
-			if time.Since(began) > time.Minute {
-				t.Fatal("the leader does not show its write")
-			}
-		}
-		time.Sleep(delay + delay/5)
-		c.mustFault(t, "crash n1", "wipe n1", "heal", "start n1")
-		succeed(t, c.AwaitSettled())
-		if both := FormatReply(ask("n2", "MGET", tag+"a", tag+"b")); both != "[x (nil)]" {
-			t.Errorf("the keys are %s: if a second fault tears no transaction, the table of guarantees can say so", both)
+		if whole > 0 {
+			t.Errorf("%d transactions have taken effect", whole)
 		}
 	})
 }

@@ -24,7 +24,7 @@ import (
 // TestScenario plays the scenarios in testdata/scenario, one cluster per file. A scenario may
 // use the lines of Cluster.Fault, and these:
 //
-//	cluster nodes=3 [n=3] [r=2] [w=2] [durability=always] [sync=5ms] [clock-max=10] [max-siblings=128] [compatible-with=0.14] [secret=TEXT] [together]
+//	cluster nodes=3 [n=3] [r=2] [w=2] [durability=always] [sync=5ms] [clock-max=10] [max-siblings=128] [compatible-with=0.15] [secret=TEXT] [together]
 //	    starts nodes n1, n2, …, one at a time or all together, and waits until they serve
 //	new nodes=3 [first=(n1,n2,n3)] […]
 //	    starts nodes that list each other in --join, but founds no cluster; first: --first-nodes

@@ -14,7 +14,7 @@
 {{- regexFind "^([^/]*[.:][^/]*|localhost)/" .Values.image.repository -}}
 {{- end }}
 
-{{/* The release of an image, as in 0.15.0. If the tag names none, the whole tag or digest stands for it. */}}
+{{/* The release of an image, as in 0.16.0. If the tag names none, the whole tag or digest stands for it. */}}
 {{- define "dynaring.releaseOf" -}}
 {{- $tag := splitList ":" . | last -}}
 {{- regexFind "^[0-9]+[.][0-9]+[.][0-9]+" (trimPrefix "v" $tag) | default $tag -}}

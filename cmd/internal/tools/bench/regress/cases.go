@@ -44,8 +44,7 @@ type step struct {
 	// mustRecover has the clients work until well after the fault, and compares their rate with that before it.
 	mustRecover bool
 	// work replaces the clients, if they do more than repeat a request. It returns the times in order.
-	work    func(context.Context, *system.Cluster) outcome
-	allowed allowance
+	work func(context.Context, *system.Cluster) outcome
 }
 
 // client is one connection.

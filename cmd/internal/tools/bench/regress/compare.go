@@ -12,7 +12,6 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/test/launch"
 	"github.com/dynaring/dynaring/cmd/internal/test/netlab"
 	"github.com/dynaring/dynaring/cmd/internal/tools/bench/measure"
-	"github.com/dynaring/dynaring/cmd/internal/tools/bench/system"
 )
 
 // Compare compares o.Binary with the older o.Beside, each a program or a commit. It fails if the new one is
@@ -34,9 +33,7 @@ func Compare(ctx context.Context, o measure.Options) error {
 		}
 	}
 	var findings []string
-	oldRelease := system.VersionOf(programs[0], "version")
 	for _, s := range chosen {
-		s.grantAllowances(oldRelease)
 		found, err := s.compare(ctx, o, programs)
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -88,8 +85,8 @@ func (s scenario) compare(ctx context.Context, o measure.Options, programs [2]st
 		table[0] = append(table[0], figure.name)
 	}
 	for i, t := range all {
-		table = append(table, append([]string{s.steps[i].title(), fmt.Sprint(len(t[0]))}, t.row()...))
-		if worse := t.regressions(s.steps[i].allowed); worse != nil {
+		table = append(table, append([]string{s.steps[i].name, fmt.Sprint(len(t[0]))}, t.row()...))
+		if worse := t.regressions(); worse != nil {
 			found = append(found, fmt.Sprintf("%s, %s: %s", s.name, s.steps[i].name, strings.Join(worse, "; ")))
 		}
 	}
@@ -100,7 +97,7 @@ func (s scenario) compare(ctx context.Context, o measure.Options, programs [2]st
 
 func (s scenario) mayBeWorse(all []turns) bool {
 	for i, t := range all {
-		if t.regressions(s.steps[i].allowed) != nil {
+		if t.regressions() != nil {
 			return true
 		}
 	}

@@ -5,7 +5,6 @@
 //	shapes.go   the pipelines and shared keys of applications
 //	recovery.go hot loads that have to regain their rate after a disturbance
 //	bounds.go   clients that test the bounds of memory and waiting
-//	allowed.go  what a release may cost on purpose
 //	request.go  the notation of their requests
 //	run.go      measures one round on a cluster of each program
 //	judge.go    decides what is worse

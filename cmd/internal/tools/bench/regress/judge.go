@@ -19,9 +19,6 @@ var figures = [...]struct {
 	{"median ms", 1}, {"mean ms", 5}, {"slowest ms", 500}, {"rivals' mean ms", 5},
 }
 
-// allowance replaces factor for some figures, by their names.
-type allowance map[string]float64
-
 // result is one program's run of one step.
 type result struct {
 	figures   [len(figures)]float64
@@ -34,7 +31,7 @@ type turns [2][]result
 
 // regressions describes the figures that were worse in every round so far. Noise seldom favours the
 // same side each time, so further rounds can only take findings away.
-func (t turns) regressions(allowed allowance) (found []string) {
+func (t turns) regressions() (found []string) {
 	for f, figure := range figures {
 		var before, after []float64
 		worse := true
@@ -42,7 +39,7 @@ func (t turns) regressions(allowed allowance) (found []string) {
 			now := t[1][round]
 			a, b := old.figures[f], now.figures[f]
 			before, after = append(before, a), append(after, b)
-			worse = worse && b >= max(cmp.Or(allowed[figure.name], factor)*a, a+figure.noise) && (f == 0 || !old.allFailed && !now.allFailed)
+			worse = worse && b >= max(factor*a, a+figure.noise) && (f == 0 || !old.allFailed && !now.allFailed)
 		}
 		if !worse {
 			continue

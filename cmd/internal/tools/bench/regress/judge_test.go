@@ -27,7 +27,7 @@ func TestOnlyWhatIsWorseInEveryRoundCounts(t *testing.T) {
 		"refused as before":  {turns{refused, refused}, ""},
 		"no longer refused":  {turns{refused, messages(1000)}, ""},
 	} {
-		if got := strings.Join(c.regressions(nil), "; "); got != c.want {
+		if got := strings.Join(c.regressions(), "; "); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}

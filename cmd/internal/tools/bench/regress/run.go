@@ -72,7 +72,7 @@ func (s scenario) runRound(ctx context.Context, o measure.Options, hosts []*netl
 		time.Sleep(warmUp)
 	}
 	for i, step := range s.steps {
-		if err == nil && (round == 0 || all[i].regressions(step.allowed) != nil) {
+		if err == nil && (round == 0 || all[i].regressions() != nil) {
 			err = onBoth(round > 0 && step.pause == 0 && step.fault == nil, func(side int) error {
 				r, err := step.run(ctx, clusters[side])
 				all[i][side] = append(all[i][side], r)

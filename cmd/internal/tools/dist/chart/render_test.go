@@ -204,7 +204,7 @@ func TestValuesBecomeFlags(t *testing.T) {
 
 func TestCompatibleWith(t *testing.T) {
 	t.Parallel()
-	if args := render(t, "--set=compatibleWith=0.14").nodeContainer().Args; !slices.Contains(args, "--compatible-with=0.14") {
+	if args := render(t, "--set=compatibleWith=0.15").nodeContainer().Args; !slices.Contains(args, "--compatible-with=0.15") {
 		t.Errorf("with the value: %q", args)
 	}
 	if args := render(t).nodeContainer().Args; strings.Contains(strings.Join(args, " "), "compatible-with") {

@@ -12,12 +12,12 @@ func TestGraveChangesNeedConfirmation(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ running, upgrade, want string }{
 		{"replicas=5", defaults, "scale down from 5 to 3"},
-		{"image.tag=0.14.0", "replicas=5", "change the release from 0.14.0 to"},
-		{"image.tag=0.14.0", "image.tag=0.15.0,compatibleWith=0.15", "change the release"},
-		{"image.tag=0.15.0,compatibleWith=0.14", "image.tag=0.14.0,compatibleWith=0.14", "from 0.15.0 to 0.14.0"},
+		{"image.tag=0.15.0", "replicas=5", "change the release from 0.15.0 to"},
+		{"image.tag=0.15.0", "image.tag=0.16.0,compatibleWith=0.16", "change the release"},
+		{"image.tag=0.16.0,compatibleWith=0.15", "image.tag=0.15.0,compatibleWith=0.15", "from 0.16.0 to 0.15.0"},
 		{"image.tag=a1b2c3", "image.tag=d4e5f6", "from a1b2c3 to d4e5f6"},
-		{"compatibleWith=0.14", defaults, "finish the upgrade from 0.14"},
-		{"compatibleWith=0.14", "compatibleWith=0.15", "finish the upgrade from 0.14"},
+		{"compatibleWith=0.15", defaults, "finish the upgrade from 0.15"},
+		{"compatibleWith=0.15", "compatibleWith=0.16", "finish the upgrade from 0.15"},
 		{"tls.clients.existingSecret=a", defaults, "turn off TLS for clients"},
 		{"tls.peers.existingSecret=a", defaults, "turn off TLS between nodes"},
 		{"http.auth=true", defaults, "turn off the login for metrics"},
@@ -39,11 +39,11 @@ func TestOtherChangesNeedNoConfirmation(t *testing.T) {
 	s := newAPIServer(t)
 	s.setSecret("copy", "password=same")
 	for _, values := range []string{
-		"image.tag=0.14.0,auth.password=same",
-		"image.tag=v0.14.0-mine,image.registry=mirror.example:5000,replicas=5,cacheMiB=128",
-		"image.tag=0.15.0,replicas=5,compatibleWith=0.14",
-		"image.tag=0.15.0,replicas=6,compatibleWith=0.14,auth.existingSecret=copy,http.auth=true,tls.peers.existingSecret=a",
-		"image.tag=0.15.0,replicas=6,compatibleWith=0.14,auth.existingSecret=copy,http.auth=true,tls.peers.existingSecret=b",
+		"image.tag=0.15.0,auth.password=same",
+		"image.tag=v0.15.0-mine,image.registry=mirror.example:5000,replicas=5,cacheMiB=128",
+		"image.tag=0.16.0,replicas=5,compatibleWith=0.15",
+		"image.tag=0.16.0,replicas=6,compatibleWith=0.15,auth.existingSecret=copy,http.auth=true,tls.peers.existingSecret=a",
+		"image.tag=0.16.0,replicas=6,compatibleWith=0.15,auth.existingSecret=copy,http.auth=true,tls.peers.existingSecret=b",
 	} {
 		s.apply(values)
 	}
@@ -63,11 +63,11 @@ func TestAConfirmationCountsOnce(t *testing.T) {
 
 func TestOrphanedPodsAreComparedToo(t *testing.T) {
 	t.Parallel()
-	const running = "replicas=5,compatibleWith=0.14"
+	const running = "replicas=5,compatibleWith=0.15"
 	s := newAPIServer(t)
 	s.apply(running)
 	s.orphanPods()
-	s.wantRefusal("compatibleWith=0.14", "scale down")
+	s.wantRefusal("compatibleWith=0.15", "scale down")
 	s.wantRefusal("replicas=5", "finish the upgrade")
 	s.apply(running + ",persistence.size=50Gi")
 }
