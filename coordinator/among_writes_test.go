@@ -12,7 +12,7 @@ import (
 // Reads share the round trips of their slot's updates. They still succeed if only the updates lack their quorum.
 func TestReadsAmongWrites(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		run := func(n *node, w int) (replies []string) {
 			p := r.reader().plan(n, proto.RESP2, "GET "+ticket, "INCR "+ticket, "GET "+ticket)
 			p.W = w

@@ -18,18 +18,18 @@ import (
 // Only writes in one slot, at their leader, do without a record first.
 func TestWhichCommitsSendARecord(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		for i, c := range []struct {
 			name        string
 			draw        drawFunc
 			at          *node
 			sendsRecord bool
 		}{
-			{"one write at the leader", (*termRig).drawWithoutRecord, r.leader, false},
-			{"one write at another node", (*termRig).drawWithoutRecord, r.third, false},
-			{"one slot at the leader", (*termRig).drawWithRecord, r.leader, false},
-			{"one slot at another node", (*termRig).drawWithRecord, r.third, true},
-			{"two slots at the leader", (*termRig).drawAcrossSlots, r.leader, true},
+			{"one write at the leader", (*epochRig).drawWithoutRecord, r.leader, false},
+			{"one write at another node", (*epochRig).drawWithoutRecord, r.third, false},
+			{"one slot at the leader", (*epochRig).drawWithRecord, r.leader, false},
+			{"one slot at another node", (*epochRig).drawWithRecord, r.third, true},
+			{"two slots at the leader", (*epochRig).drawAcrossSlots, r.leader, true},
 		} {
 			r.want(c.name, c.draw(r, c.at), fmt.Sprint(":", i+2))
 			r.calm()
@@ -43,9 +43,9 @@ func TestWhichCommitsSendARecord(t *testing.T) {
 
 func TestCommitKeepsItsLocksUntilTheAdmission(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		r.fateOf(r.leader, overtaken, peer.KindApply)
-		reply := r.begin((*termRig).drawWithRecord, r.leader)
+		reply := r.begin((*epochRig).drawWithRecord, r.leader)
 		got := fmt.Sprint(text(r.leader.holds(ticket)), " ", r.leader.replica.CommitRecords().Len(), " ", r.leader.locks.AnyLocked())
 		r.want("the leader's value, records and locks", got, "1 0 true")
 		r.want("the client", <-reply, ":2")
@@ -55,9 +55,9 @@ func TestCommitKeepsItsLocksUntilTheAdmission(t *testing.T) {
 // The members refuse the copies of a replaced leader. Its transaction runs again, and counts once.
 func TestRefusedCommitRunsAgain(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		r.fateOf(r.leader, overtaken, peer.KindApply)
-		reply := r.begin((*termRig).drawWithRecord, r.leader)
+		reply := r.begin((*epochRig).drawWithRecord, r.leader)
 		r.whileAbsent(r.leader, func() { r.want("the successor's client", r.draw(r.second), ":2") })
 		r.want("the old leader's client", <-reply, ":3")
 		r.wantAtAllOwners(ticket, "3")
@@ -69,7 +69,7 @@ func TestRefusedCommitRunsAgain(t *testing.T) {
 // The leader hears of no admission, and drops the commit. The members complete it, so it does not run again.
 func TestDroppedCommitIsCompleted(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		r.fateOf(r.leader, fate{loseReply: true}, peer.KindApply)
 		r.want("the client", r.drawWithRecord(r.leader), ":2")
 		r.want("the leader's drops", fmt.Sprint(r.leader.Stats().Dropped), "1")
@@ -82,9 +82,9 @@ func TestDroppedCommitIsCompleted(t *testing.T) {
 // The leader crashes when one member has admitted the copy. The successor sees the whole transaction.
 func TestAdmittedCommitOutlivesItsLeader(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 5, func(r *termRig) {
+	withEpochs(t, 5, func(r *epochRig) {
 		r.setCopyFate(oneCopyArrives)
-		reply := r.begin((*termRig).drawWithRecord, r.leader)
+		reply := r.begin((*epochRig).drawWithRecord, r.leader)
 		r.crash(r.leader)
 		r.want("the successor's client", r.pipeline(r.second, "GET "+stub, "INCR "+ticket), "$1 1, :3")
 		r.want("the old leader's client", codeOf(<-reply), "UNCERTAIN")
@@ -92,16 +92,16 @@ func TestAdmittedCommitOutlivesItsLeader(t *testing.T) {
 }
 
 // delegated returns a request of the third owner to the leader, as [txn.Manager.NewDelegated] does for a hot slot.
-func (r *termRig) delegated() *txn.Delegated {
+func (r *epochRig) delegated() *txn.Delegated {
 	return &txn.Delegated{Slot: key(ticket).Slot, Request: receipt.Request{
 		ID:       receipt.ID{Origin: r.third.name, Time: uint64(r.third.replica.Timestamp()), Nonce: 1},
 		Delegate: r.leader.name, Holders: []receipt.Holder{{Name: r.second.name, Start: 1}, {Name: r.third.name, Start: 1}}, R: 2, W: 2,
-		Term: uint64(r.third.Leadership.Terms().Revoked(r.leader.name) + 1),
+		Epoch: uint64(r.third.Leadership.Epochs().Revoked(r.leader.name) + 1),
 	}}
 }
 
 // runDelegated increments the stub and the ticket at the leader, for a request. Its outcome is the ticket's number.
-func (r *termRig) runDelegated(d *txn.Delegated) error {
+func (r *epochRig) runDelegated(d *txn.Delegated) error {
 	w, o := r.watcher(r.leader), txn.Options{Workspace: true, Slots: []uint16{d.Slot}, MergeBytes: 1, Delegated: d}
 	return w.Transact(context.Background(), o, func(*txn.Txn) error {
 		if _, err := w.increment(stub); err != nil {
@@ -113,17 +113,17 @@ func (r *termRig) runDelegated(d *txn.Delegated) error {
 	})
 }
 
-func (r *termRig) wantFinding(d *txn.Delegated, verdict receipt.Verdict, outcome string) {
+func (r *epochRig) wantFinding(d *txn.Delegated, verdict receipt.Verdict, outcome string) {
 	r.t.Helper()
 	if found := r.third.AskHolders(context.Background(), &d.Request); found.Verdict != verdict || string(found.Outcome) != outcome {
 		r.t.Errorf("the origin finds %v %q, want %v %q", found.Verdict, found.Outcome, verdict, outcome)
 	}
 }
 
-// The origin of a delegated script names the first term of the leader that it has not revoked.
-func TestDelegatedRequestHasATerm(t *testing.T) {
+// The origin of a delegated script names the first epoch of the leader that it has not revoked.
+func TestDelegatedRequestHasAnEpoch(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		slots := []uint16{key(ticket).Slot, key(stub).Slot}
 		var scripts sync.WaitGroup
 		for range 8 { // they heat the slot
@@ -134,21 +134,21 @@ func TestDelegatedRequestHasATerm(t *testing.T) {
 		if d == nil {
 			t.Fatal("the slot is not hot")
 		}
-		r.want("the request", fmt.Sprint(d.Term), fmt.Sprint(r.leader.Leadership.Term()))
+		r.want("the request", fmt.Sprint(d.Epoch), fmt.Sprint(r.leader.Leadership.Epoch()))
 	})
 }
 
-// The receipt of a delegated script is in its copy if its request has a term, and else in a record.
+// The receipt of a delegated script is in its copy if its request has an epoch, and else in a record.
 func TestDelegatedScriptHasAReceipt(t *testing.T) {
 	t.Parallel()
-	for _, hasTerm := range []bool{false, true} {
-		t.Run(fmt.Sprint("term=", hasTerm), func(t *testing.T) {
-			withTerms(t, 3, func(r *termRig) {
+	for _, hasEpoch := range []bool{false, true} {
+		t.Run(fmt.Sprint("epoch=", hasEpoch), func(t *testing.T) {
+			withEpochs(t, 3, func(r *epochRig) {
 				d := r.delegated()
-				if !hasTerm {
-					d.Term = 0
+				if !hasEpoch {
+					d.Epoch = 0
 				}
-				if err, records := r.runDelegated(d), r.count(peer.KindCommitRecord); err != nil || (records == 0) != hasTerm {
+				if err, records := r.runDelegated(d), r.count(peer.KindCommitRecord); err != nil || (records == 0) != hasEpoch {
 					t.Errorf("%v, after %d messages with a record", err, records)
 				}
 				r.crash(r.leader)
@@ -172,7 +172,7 @@ func TestDelegatedScriptIsSettled(t *testing.T) {
 		"late copies":      {copiesAreLate, receipt.Fenced, "", "1"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withTerms(t, 3, func(r *termRig) {
+			withEpochs(t, 3, func(r *epochRig) {
 				d, ended := r.delegated(), make(chan error, 1)
 				r.whileLeaderCrashes(c.copies, func() string {
 					go func() { ended <- r.runDelegated(d) }()
@@ -192,7 +192,7 @@ func TestDelegatedScriptIsSettled(t *testing.T) {
 // A request that reaches its delegate after the origin has given it up commits neither by its copies nor by a record.
 func TestSettledScriptNeverCommits(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		d := r.delegated()
 		r.wantFinding(d, receipt.Fenced, "")
 		if r.runDelegated(d) == nil {

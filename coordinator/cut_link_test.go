@@ -62,7 +62,7 @@ func TestRelayedRequestIsRefused(t *testing.T) {
 // A forwarded update outlasts its timeout behind a lock through a relay, as it does without one.
 func TestRelayedUpdateWaitsForLock(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		r.mu.Lock()
 		r.busy = true // real connections grant wire.Patience unasked
 		r.mu.Unlock()
@@ -71,7 +71,7 @@ func TestRelayedUpdateWaitsForLock(t *testing.T) {
 		time.Sleep(time.Second)
 		var waiter <-chan string
 		reply := r.drawLocked(r.leader, func() {
-			waiter = r.begin((*termRig).draw, r.second)
+			waiter = r.begin((*epochRig).draw, r.second)
 			time.Sleep(2500 * time.Millisecond)
 		})
 		r.want("the transaction", reply, ":2")
@@ -79,7 +79,7 @@ func TestRelayedUpdateWaitsForLock(t *testing.T) {
 	})
 }
 
-// A frame that can safely run twice does not wait for its timeout on a link that is cut under it. A takeover waits for the
+// A frame that can safely run twice does not wait for its timeout on a link that is cut under it. A failover waits for the
 // idempotent frames of a recovery, and so do the clients of all slots.
 func TestRepeatableFrameLeavesCutLink(t *testing.T) {
 	t.Parallel()

@@ -27,7 +27,7 @@
 //	forward      running a command on another node
 //	quorum       reads at R and writes at W: sloppy quorum, hints, read repair
 //	commitpoint  when a leader's write has committed, and what has become of a request without an answer
-//	leadership   who leads a slot: witnesses, terms and takeovers; its driver runs it in a node
+//	leadership   who leads a slot: probers, epochs and failovers; its driver runs it in a node
 //	route        choosing nodes; their health and latency; relays; admission control; errors
 //	command      how a command is described and run; the commands themselves are in resp/commands
 //

@@ -83,7 +83,7 @@ func TestAtomicBatchSurvivesItsLeader(t *testing.T) {
 						time.Sleep(time.Second)
 						r.setFate(nil)
 						r.setDown(leader.name, false)
-						time.Sleep(5 * txn.LockLease)
+						time.Sleep(5 * txn.LockTTL)
 						r.wantValues(leader, 3, "later", "{t}a", "{t}b")
 						r.atRest()
 					}

@@ -48,28 +48,28 @@ func TestNodesFindDifferentLeaders(t *testing.T) {
 	})
 }
 
-// A leader that is too busy to answer a rival's request still leads: no element is popped twice.
+// A leader that is too busy to answer a contender's request still leads: no element is popped twice.
 func TestBusyLeaderIsNotSkipped(t *testing.T) {
 	t.Parallel()
 	for _, f := range []fate{{loseRequest: true}, {refuse: peer.ErrOverloaded}} {
 		bubble(t, 3, Options{}, func(r *rig) {
-			leader, rival, _ := r.ownersOf("l")
+			leader, contender, _ := r.ownersOf("l")
 			do := r.client()
 			do(leader, "RPUSH l a b")
-			rival.setView(route.View{Ring: rival.View().Ring, Alive: map[string]bool{rival.name: true}})
+			contender.setView(route.View{Ring: contender.View().Ring, Alive: map[string]bool{contender.name: true}})
 			r.setFate(only(leader.name, peer.KindLeadership, f))
 			const busyFor = 1200 * time.Millisecond
 			time.AfterFunc(busyFor, func() { r.setFate(nil) })
 			began := time.Now()
-			if popped := do(rival, "LPOP l"); strings.HasPrefix(popped, "$") && time.Since(began) < busyFor {
-				t.Errorf("the rival has popped after %v, while another node was leading", time.Since(began))
+			if popped := do(contender, "LPOP l"); strings.HasPrefix(popped, "$") && time.Since(began) < busyFor {
+				t.Errorf("the contender has popped after %v, while another node was leading", time.Since(began))
 			}
 		})
 	}
 }
 
-// A frozen rival is waited for once, and not again for each slot. It is told that its term is revoked.
-func TestFrozenRivalDelaysOneSlot(t *testing.T) {
+// A frozen contender is waited for once, and not again for each slot. It is told that its epoch is revoked.
+func TestFrozenContenderDelaysOneSlot(t *testing.T) {
 	t.Parallel()
 	bubble(t, 3, Options{}, func(r *rig) {
 		const keys = 50
@@ -89,7 +89,7 @@ func TestFrozenRivalDelaysOneSlot(t *testing.T) {
 		}
 		r.setFate(nil)
 		if took := time.Since(began); took >= keys*route.PollInterval || told == 0 {
-			t.Errorf("%d increments took %v, and the rival was sent %d messages", keys, took, told)
+			t.Errorf("%d increments took %v, and the contender was sent %d messages", keys, took, told)
 		}
 	})
 }

@@ -21,7 +21,7 @@ import (
 // has a clock that stops in a pause.
 
 // messagesFor returns how many requests of some kinds a command takes, and checks its reply.
-func (r *termRig) messagesFor(n *node, line, want string, kinds ...uint8) (sum int) {
+func (r *epochRig) messagesFor(n *node, line, want string, kinds ...uint8) (sum int) {
 	r.t.Helper()
 	for _, kind := range kinds {
 		r.count(kind)
@@ -34,12 +34,12 @@ func (r *termRig) messagesFor(n *node, line, want string, kinds ...uint8) (sum i
 	return sum
 }
 
-func (r *termRig) nonOwner() *node { return r.nodes[r.list(ticket).Fallbacks()[0]] }
+func (r *epochRig) nonOwner() *node { return r.nodes[r.list(ticket).Fallbacks()[0]] }
 
 // Only what writes nothing, and comes from the leader's own client, has to ask another node first.
 func TestLeaseSavesTheRead(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 5, func(r *termRig) {
+	withEpochs(t, 5, func(r *epochRig) {
 		for _, c := range []struct {
 			at         *node
 			line, want string
@@ -64,25 +64,25 @@ func TestLeaseSavesTheRead(t *testing.T) {
 // The other owners acknowledge a write while the holder is away. Whatever it runs next sees that write, or is uncertain.
 func TestWokenHolderMissesNoWrite(t *testing.T) {
 	t.Parallel()
-	line := func(text string) drawFunc { return func(r *termRig, n *node) string { return r.do(n, text) } }
-	leader, third := func(r *termRig) *node { return r.leader }, func(r *termRig) *node { return r.third }
+	line := func(text string) drawFunc { return func(r *epochRig, n *node) string { return r.do(n, text) } }
+	leader, third := func(r *epochRig) *node { return r.leader }, func(r *epochRig) *node { return r.third }
 	for name, c := range map[string]struct {
 		draw drawFunc
-		at   func(*termRig) *node
+		at   func(*epochRig) *node
 		want string
 	}{
-		"an update":                  {(*termRig).draw, leader, ":11"},
-		"a forwarded update":         {(*termRig).draw, third, ":11"},
-		"a commit":                   {(*termRig).drawWithRecord, leader, ":11"},
-		"another node's commit":      {(*termRig).drawWithoutRecord, third, ":11"},
-		"a commit without a record":  {(*termRig).drawWithoutRecord, leader, ":11"},
+		"an update":                  {(*epochRig).draw, leader, ":11"},
+		"a forwarded update":         {(*epochRig).draw, third, ":11"},
+		"a commit":                   {(*epochRig).drawWithRecord, leader, ":11"},
+		"another node's commit":      {(*epochRig).drawWithoutRecord, third, ":11"},
+		"a commit without a record":  {(*epochRig).drawWithoutRecord, leader, ":11"},
 		"an update without a write":  {line("EXPIRE " + stub + " 100"), leader, ":1"},
-		"a forwarded read":           {line("STRLEN " + stub), (*termRig).nonOwner, ":4"},
-		"a transaction that reads":   {(*termRig).peekLocked, leader, ":4"},
-		"a transaction of two slots": {(*termRig).copyToAnotherSlot, leader, ":4"},
+		"a forwarded read":           {line("STRLEN " + stub), (*epochRig).nonOwner, ":4"},
+		"a transaction that reads":   {(*epochRig).peekLocked, leader, ":4"},
+		"a transaction of two slots": {(*epochRig).copyToAnotherSlot, leader, ":4"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withTerms(t, 5, func(r *termRig) {
+			withEpochs(t, 5, func(r *epochRig) {
 				r.do(r.leader, "INCR "+r.neighbour())
 				time.Sleep(time.Second)
 				if r.messagesFor(r.leader, "INCR "+ticket, ":2", peer.KindRead) > 0 {
@@ -102,7 +102,7 @@ func TestWokenHolderMissesNoWrite(t *testing.T) {
 // The other owners have stored a commit that has not reached its leader, which still holds the lock.
 func TestLeasedReadSeesACommitAroundItsLeader(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 5, func(r *termRig) {
+	withEpochs(t, 5, func(r *epochRig) {
 		r.want("the transaction", r.drawLocked(r.second, func() {
 			r.setFate(func(from, to string, _ uint8) (f fate) {
 				if to == r.leader.name && from != r.nonOwner().name {
@@ -126,7 +126,7 @@ func TestLeasedReadsKeepTheirOrder(t *testing.T) {
 	set := "{" + ticket + "}set"
 	request := func(name string) command.Request { return command.Request{Args: [][]byte{[]byte(name), []byte(set)}} }
 	reads := append(slices.Repeat([]command.Request{request("smembers")}, 100), request("scard"))
-	withTerms(t, 5, func(r *termRig) {
+	withEpochs(t, 5, func(r *epochRig) {
 		p := Pipeline{Cluster: r.nonOwner().Coordinator, Env: r.env(r.nonOwner(), table), Proto: proto.RESP2}
 		for i := range 100 {
 			var writer sync.WaitGroup
@@ -143,7 +143,7 @@ func TestLeasedReadsKeepTheirOrder(t *testing.T) {
 }
 
 // lengthIn returns an integer reply, or the length of an array.
-func lengthIn(r *termRig, reply command.Reply) int {
+func lengthIn(r *epochRig, reply command.Reply) int {
 	header, _, _ := strings.Cut(string(reply.Append(nil, proto.RESP2)), "\r\n")
 	n, err := strconv.Atoi(header[1:])
 	if err != nil {
@@ -168,20 +168,20 @@ func TestTwoOwnersTakeNoLease(t *testing.T) {
 }
 
 // neighbour returns a key in another slot of the ticket's leader.
-func (r *termRig) neighbour() string { return r.keyLedBy(r.leader) }
+func (r *epochRig) neighbour() string { return r.keyLedBy(r.leader) }
 
 // peekLocked returns the length of the stub, which it reads in a two-phase commit.
-func (r *termRig) peekLocked(n *node) string { return r.inTwoPhases(n, "strlen "+stub) }
+func (r *epochRig) peekLocked(n *node) string { return r.inTwoPhases(n, "strlen "+stub) }
 
 // copyToAnotherSlot reads the stub, and has its only write in another slot.
-func (r *termRig) copyToAnotherSlot(n *node) string {
+func (r *epochRig) copyToAnotherSlot(n *node) string {
 	return r.inTwoPhases(n, "incr "+r.neighbour(), "strlen "+stub)
 }
 
 // A node whose clients write without a leader makes no promise, so those writes wait for nobody. Leases return after them.
 func TestLeaderlessWritesWaitForNoHolder(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		r.second.write(put(stub, "first"))
 		for range 3 {
 			time.Sleep(time.Second)
@@ -211,10 +211,10 @@ func TestLeaderlessWritesWaitForNoHolder(t *testing.T) {
 // Only the first update of a leader that is cut off runs. The next ones wait for their reads, and so stay certain.
 func TestSilenceSuspendsTheLease(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		r.setFate(func(from, _ string, _ uint8) fate { return fate{loseRequest: from == r.leader.name} })
-		first := r.begin((*termRig).draw, r.leader)
-		second := r.begin((*termRig).draw, r.leader)
+		first := r.begin((*epochRig).draw, r.leader)
+		second := r.begin((*epochRig).draw, r.leader)
 		<-first
 		if got := <-second; text(r.leader.holds(ticket)) != "1" || !strings.Contains(got, "NOQUORUM") {
 			t.Errorf("the leader has %s, and the second client gets %q", text(r.leader.holds(ticket)), got)
@@ -222,10 +222,10 @@ func TestSilenceSuspendsTheLease(t *testing.T) {
 	})
 }
 
-// Only a witness can say that the holder has failed, and not the writer (rule 9 of package commitpoint).
+// Only a prober can say that the holder has failed, and not the writer (rule 9 of package commitpoint).
 func TestLeaderlessWriteWaitsUntilTheHolderIsAbsent(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		r.setFate(func(_, to string, _ uint8) fate { return fate{loseRequest: to == r.leader.name} })
 		written := make(chan error, 1)
 		go func() { written <- r.second.write(put(ticket, "10"))[0].Err }()
@@ -238,10 +238,10 @@ func TestLeaderlessWriteWaitsUntilTheHolderIsAbsent(t *testing.T) {
 	})
 }
 
-// A holder that can be reached may still use its lease, unless all other members have revoked its term.
+// A holder that can be reached may still use its lease, unless all other members have revoked its epoch.
 func TestWriteIsUncertainWithoutRelease(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		r.setFate(func(_, to string, kind uint8) fate {
 			return fate{loseRequest: to == r.leader.name || kind == peer.KindLeadership}
 		})
@@ -256,7 +256,7 @@ func TestWriteIsUncertainWithoutRelease(t *testing.T) {
 func TestLeaseReads(t *testing.T) {
 	t.Parallel()
 	bubble(t, 3, Options{LeaseReads: true}, func(base *rig) {
-		r := newTermRig(base)
+		r := newEpochRig(base)
 		time.Sleep(time.Second)
 		r.messagesFor(r.leader, "STRLEN "+ticket, ":1")
 		began := time.Now()
@@ -268,7 +268,7 @@ func TestLeaseReads(t *testing.T) {
 			r.want("the next leader's client", r.do(r.second, "APPEND "+ticket+" 0"), ":2")
 		})
 		if waited := time.Since(began); waited > 2*driver.ReadLease {
-			t.Errorf("the takeover has taken %v", waited)
+			t.Errorf("the failover has taken %v", waited)
 		}
 		r.want("the leader's client", r.do(r.leader, "STRLEN "+ticket), ":2")
 	})

@@ -37,20 +37,20 @@ func (c *Coordinator) ServeRead(req *peer.Request) {
 }
 
 // openRead takes the revocation that the read of an update names, before the replica answers it. It returns the Answerer
-// for the read, which tells the asker if its own term is revoked.
+// for the read, which tells the asker if its own epoch is revoked.
 func (c *Coordinator) openRead(node string, request []byte, to route.Answerer) route.Answerer {
-	terms := wire.ParseRead(request).Terms
-	if terms.Revoked != 0 {
-		c.Leadership.Hear(node, leadership.Stamp{Revoked: leadership.Term(terms.Revoked)})
+	epochs := wire.ParseRead(request).Epochs
+	if epochs.Revoked != 0 {
+		c.Leadership.Hear(node, leadership.Stamp{Revoked: leadership.Epoch(epochs.Revoked)})
 	}
-	if terms.Own != 0 && c.Leadership.Terms().IsRevoked(node, leadership.Term(terms.Own)) {
+	if epochs.Own != 0 && c.Leadership.Epochs().IsRevoked(node, leadership.Epoch(epochs.Own)) {
 		return &revokingAnswerer{to, c.Leadership, node}
 	}
 	return to
 }
 
 // OpenCopy returns the request for the replica, and its Answerer, for a copy or a hint that a node has sent. The answer
-// says which of that node's terms are revoked once the copy is stored. So whoever revokes a term later sees each copy that
+// says which of that node's epochs are revoked once the copy is stored. So whoever revokes an epoch later sees each copy that
 // has passed (rule 5 of package leadership). The Answerer is nil if the copy is not admitted, and has its answer.
 func (c *Coordinator) OpenCopy(in quorum.Copy, to route.Answerer) ([]byte, route.Answerer) {
 	body, ok := c.Admit(in, to)
@@ -60,7 +60,7 @@ func (c *Coordinator) OpenCopy(in quorum.Copy, to route.Answerer) ([]byte, route
 	return body, &revokingAnswerer{to, c.Leadership, in.From}
 }
 
-// revokingAnswerer adds to an answer which terms of the asker are revoked.
+// revokingAnswerer adds to an answer which epochs of the asker are revoked.
 type revokingAnswerer struct {
 	route.Answerer
 	leadership *driver.Node
@@ -68,5 +68,5 @@ type revokingAnswerer struct {
 }
 
 func (a *revokingAnswerer) Reply(body []byte) {
-	a.Answerer.Reply(wire.WithRevoked(uint64(a.leadership.Terms().Revoked(a.node)), body))
+	a.Answerer.Reply(wire.WithRevoked(uint64(a.leadership.Epochs().Revoked(a.node)), body))
 }

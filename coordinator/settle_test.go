@@ -19,25 +19,25 @@ import (
 // This file tests forwarded requests whose leader does not answer: rules 10 and 11 of package commitpoint.
 
 // origins are the places of a request's origin, among five nodes.
-var origins = map[string]func(*termRig) *node{
-	"the successor":   func(r *termRig) *node { return r.second },
-	"the third owner": func(r *termRig) *node { return r.third },
-	"no owner":        (*termRig).nonOwner,
+var origins = map[string]func(*epochRig) *node{
+	"the successor":   func(r *epochRig) *node { return r.second },
+	"the third owner": func(r *epochRig) *node { return r.third },
+	"no owner":        (*epochRig).nonOwner,
 }
 
 // A copyFate is that of a leader's copy or hint for some node.
-type copyFate func(r *termRig, to string) fate
+type copyFate func(r *epochRig, to string) fate
 
-func copiesArrive(*termRig, string) fate  { return fate{} }
-func copiesAreLost(*termRig, string) fate { return fate{loseRequest: true} }
-func copiesAreLate(*termRig, string) fate { return fate{delay: time.Second} }
+func copiesArrive(*epochRig, string) fate  { return fate{} }
+func copiesAreLost(*epochRig, string) fate { return fate{loseRequest: true} }
+func copiesAreLate(*epochRig, string) fate { return fate{delay: time.Second} }
 
-func oneCopyArrives(r *termRig, to string) fate {
+func oneCopyArrives(r *epochRig, to string) fate {
 	return fate{loseRequest: to != r.third.name, loseReply: true}
 }
 
 // setCopyFate also loses the leader's answers to forwarded commands.
-func (r *termRig) setCopyFate(copies copyFate) {
+func (r *epochRig) setCopyFate(copies copyFate) {
 	r.setFate(func(from, to string, kind uint8) fate {
 		if from == r.leader.name && (kind == peer.KindApply || kind == peer.KindHint) {
 			return copies(r, to)
@@ -48,7 +48,7 @@ func (r *termRig) setCopyFate(copies copyFate) {
 
 // whileLeaderCrashes returns what a client gets whose leader runs its commands, and crashes before it answers. The leader is
 // back afterwards, with whatever it has stored.
-func (r *termRig) whileLeaderCrashes(copies copyFate, client func() string) string {
+func (r *epochRig) whileLeaderCrashes(copies copyFate, client func() string) string {
 	r.setCopyFate(copies)
 	restart := make(chan func(), 1)
 	time.AfterFunc(5*roundTrip, func() { restart <- r.crash(r.leader) })
@@ -59,7 +59,7 @@ func (r *termRig) whileLeaderCrashes(copies copyFate, client func() string) stri
 }
 
 // pipeline returns the replies to some commands, and of an error only its code.
-func (r *termRig) pipeline(n *node, lines ...string) string {
+func (r *epochRig) pipeline(n *node, lines ...string) string {
 	p := r.reader().plan(n, proto.RESP2, lines...)
 	p.Run(context.Background())
 	replies := make([]string, len(p.Calls))
@@ -87,7 +87,7 @@ func TestRequestOutlivesItsLeader(t *testing.T) {
 	} {
 		for place, originOf := range origins {
 			t.Run(name+"/"+place, func(t *testing.T) {
-				withTerms(t, 5, func(r *termRig) {
+				withEpochs(t, 5, func(r *epochRig) {
 					origin := originOf(r)
 					r.want("the client", r.whileLeaderCrashes(copies, func() string {
 						defer r.wantAtAnotherOwner("2")
@@ -106,7 +106,7 @@ func TestRequestOutlivesItsLeader(t *testing.T) {
 // A receipt gives its reply only once W disks have the write.
 func TestReceiptWaitsForItsQuorum(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		r.whileLeaderCrashes(oneCopyArrives, func() string {
 			r.want("the client", r.draw(r.third), ":2")
 			r.want("the other owners", text(r.second.holds(ticket))+" "+text(r.third.holds(ticket)), "2 2")
@@ -115,10 +115,10 @@ func TestReceiptWaitsForItsQuorum(t *testing.T) {
 	})
 }
 
-// Only the answer is lost. The leader is well, so it revokes its term itself, and keeps its slots.
+// Only the answer is lost. The leader is well, so it revokes its epoch itself, and keeps its slots.
 func TestLostAnswerIsSettled(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		r.fateOf(r.third, fate{cut: true}, peer.KindExec)
 		r.want("the client", r.draw(r.third), ":2")
 		r.setFate(nil)
@@ -127,14 +127,14 @@ func TestLostAnswerIsSettled(t *testing.T) {
 	})
 }
 
-// A member revokes a request's term before it says that it has no receipt, or it could admit a copy afterwards.
-func TestSettlingRevokesTheTermAtTheMembers(t *testing.T) {
+// A member revokes a request's epoch before it says that it has no receipt, or it could admit a copy afterwards.
+func TestSettlingRevokesTheEpochAtTheMembers(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		d := r.delegated()
 		r.wantFinding(d, receipt.Fenced, "")
-		if revoked := r.second.Leadership.Terms().Revoked(r.leader.name); uint64(revoked) < d.Term {
-			t.Errorf("the member has revoked term %d, want %d", revoked, d.Term)
+		if revoked := r.second.Leadership.Epochs().Revoked(r.leader.name); uint64(revoked) < d.Epoch {
+			t.Errorf("the member has revoked epoch %d, want %d", revoked, d.Epoch)
 		}
 	})
 }
@@ -142,9 +142,9 @@ func TestSettlingRevokesTheTermAtTheMembers(t *testing.T) {
 // An origin settles a request while its healthy leader has another write on its way. That write is admitted (rule 9).
 func TestSettlingDropsNoPendingWrite(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		r.fateOf(r.leader, fate{delay: 60 * time.Millisecond}, peer.KindApply)
-		reply := r.begin((*termRig).draw, r.leader)
+		reply := r.begin((*epochRig).draw, r.leader)
 		r.wantFinding(r.delegated(), receipt.Fenced, "")
 		r.setFate(nil)
 		r.want("the leader's client", <-reply, ":2")
@@ -155,11 +155,11 @@ func TestSettlingDropsNoPendingWrite(t *testing.T) {
 // A copy that overtakes an earlier one of its slot is admitted only after that (rule 5).
 func TestCopiesOfASlotAreAdmittedInOrder(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		r.fateOf(r.leader, fate{delay: 80 * time.Millisecond}, peer.KindApply)
-		first := r.begin((*termRig).draw, r.leader)
+		first := r.begin((*epochRig).draw, r.leader)
 		r.setFate(nil)
-		second := r.begin(func(r *termRig, n *node) string { return r.do(n, "INCR "+stub) }, r.leader)
+		second := r.begin(func(r *epochRig, n *node) string { return r.do(n, "INCR "+stub) }, r.leader)
 		r.want("the followers", text(r.second.holds(stub))+" "+text(r.third.holds(stub)), "(none) (none)")
 		r.want("the clients", <-first+" "+<-second, ":2 :1")
 	})
@@ -168,9 +168,9 @@ func TestCopiesOfASlotAreAdmittedInOrder(t *testing.T) {
 // A leader that wakes does not run a request which its origin has repeated elsewhere, although it leads again.
 func TestWokenLeaderRefusesSettledRequest(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		r.fateOf(r.third, fate{delay: 400 * time.Millisecond}, peer.KindExec)
-		reply := r.begin((*termRig).draw, r.third)
+		reply := r.begin((*epochRig).draw, r.third)
 		r.setFate(nil)
 		r.whileAbsent(r.leader, func() { r.want("the client", <-reply, ":2") })
 		r.want("the leader's own client", r.draw(r.leader), ":3")
@@ -179,11 +179,11 @@ func TestWokenLeaderRefusesSettledRequest(t *testing.T) {
 }
 
 // An origin that has not heard of a revocation learns it from the refusal, and sends its request again.
-func TestRequestOfARevokedTermIsSentAgain(t *testing.T) {
+func TestRequestOfARevokedEpochIsSentAgain(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 5, func(r *termRig) {
+	withEpochs(t, 5, func(r *epochRig) {
 		origin := r.nonOwner()
-		r.leader.Quorums.Abandon(r.leader.Leadership.Term())
+		r.leader.Quorums.Abandon(r.leader.Leadership.Epoch())
 		r.count(peer.KindExec)
 		r.want("the client", r.draw(origin), ":2")
 		r.want("its frames and settlements", fmt.Sprint(r.count(peer.KindExec), origin.Stats().Settled), "2 0")
@@ -198,7 +198,7 @@ func TestReceiptHasTheReadsOfItsFrame(t *testing.T) {
 	get, incr := "GET "+ticket, "INCR "+ticket
 	for name, copies := range map[string]copyFate{"all": copiesArrive, "one": oneCopyArrives, "none": copiesAreLost} {
 		t.Run(name, func(t *testing.T) {
-			withTerms(t, 5, func(r *termRig) {
+			withEpochs(t, 5, func(r *epochRig) {
 				client := func() string { return r.pipeline(r.nonOwner(), get, incr, get, "SET "+stub+" v", incr, get) }
 				r.want("the client", r.whileLeaderCrashes(copies, client), "$1 1, :2, $1 2, +OK, :3, $1 3")
 				r.wantAtAllOwners(ticket, "3")
@@ -210,7 +210,7 @@ func TestReceiptHasTheReadsOfItsFrame(t *testing.T) {
 // The same holds for a read of another key in the slot, which runs in a wave before the write.
 func TestReceiptHasTheReadsOfEarlierWaves(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 5, func(r *termRig) {
+	withEpochs(t, 5, func(r *epochRig) {
 		client := func() string {
 			return r.pipeline(r.nonOwner(), "LRANGE {t}list 0 -1", "INCR "+ticket, "RPUSH {t}list a")
 		}
@@ -221,7 +221,7 @@ func TestReceiptHasTheReadsOfEarlierWaves(t *testing.T) {
 // A read that is too large for a receipt fails rather than show the write that follows it. That write has its reply.
 func TestLargeReadHasNoReceipt(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 5, func(r *termRig) {
+	withEpochs(t, 5, func(r *epochRig) {
 		r.do(r.leader, "SET "+stub+" "+strings.Repeat("x", 2*maxReadReceipt))
 		client := func() string { return r.pipeline(r.nonOwner(), "GET "+stub, "SET "+stub+" small") }
 		got := r.whileLeaderCrashes(copiesArrive, client)
@@ -236,7 +236,7 @@ func TestLargeReadHasNoReceipt(t *testing.T) {
 func TestLargeReplyIsUncertain(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		const size, left = 1 << 19, 3
 		const popped = quorum.MaxOutcomeBytes/size + 1
 		for range popped + left {
@@ -253,7 +253,7 @@ func TestLargeReplyIsUncertain(t *testing.T) {
 // then does not outlive its leader.
 func TestRequestThatCannotHaveAReceipt(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 5, func(r *termRig) {
+	withEpochs(t, 5, func(r *epochRig) {
 		origin := r.nonOwner()
 		origin.SetProcess(r.second.name, 7)
 		origin.SetProcess(r.third.name, 7)
@@ -275,7 +275,7 @@ func TestRequestThatCannotHaveAReceipt(t *testing.T) {
 // The only member that has admitted the copy restarts. It cannot tell what it has admitted, so the request does not run again.
 func TestRestartedMemberLeavesRequestUncertain(t *testing.T) {
 	t.Parallel()
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		time.AfterFunc(3*roundTrip, func() {
 			for _, n := range r.nodes { // so that a second run could be admitted
 				n.SetProcess(r.third.name, 2)
@@ -291,15 +291,15 @@ func TestDroppedWriteRunsAgain(t *testing.T) {
 	t.Parallel()
 	for _, isForwarded := range []bool{false, true} {
 		t.Run(fmt.Sprint("forwarded=", isForwarded), func(t *testing.T) {
-			withTerms(t, 3, func(r *termRig) {
+			withEpochs(t, 3, func(r *epochRig) {
 				origin := r.leader
 				if isForwarded {
 					origin = r.third
 				}
 				r.fateOf(r.leader, fate{loseRequest: true}, peer.KindApply)
-				reply := r.begin((*termRig).draw, origin)
+				reply := r.begin((*epochRig).draw, origin)
 				r.want("the leader's disk", text(r.leader.holds(ticket)), "1")
-				r.leader.Quorums.Abandon(r.leader.Leadership.Term())
+				r.leader.Quorums.Abandon(r.leader.Leadership.Epoch())
 				r.setFate(nil)
 				r.want("the client", <-reply, ":2")
 				r.want("the leader's drops", fmt.Sprint(r.leader.Stats().Dropped), "1")

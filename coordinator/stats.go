@@ -24,9 +24,9 @@ type Stats struct {
 	Shipped         uint64 // runs of scripts at their slots' leaders, within a prepare
 	Delegated       uint64 // scripts, or pipelines of scripts, that have run at the leader of a hot slot
 
-	Takeovers    uint64 // how often this node has set out to lead in place of an absent one
-	RevokedTerms uint64 // how often it has had the members revoke another node's term
-	Unordered    uint64 // keys that were read or written without the leadership that they ask for
+	Failovers     uint64 // how often this node has set out to lead in place of an absent one
+	RevokedEpochs uint64 // how often it has had the members revoke another node's epoch
+	Unordered     uint64 // keys that were read or written without the leadership that they ask for
 
 	Dropped uint64 // batches and commits that this node has dropped as their leader
 	Settled uint64 // requests whose outcome it has had to ask the members for
@@ -69,8 +69,8 @@ func (c *Coordinator) Stats() Stats {
 		MergedCommits:   c.Merger().Counters.MergedCommits.Load(),
 		Shipped:         c.Merger().Counters.Shipped.Load(),
 		Delegated:       c.Merger().Counters.Delegated.Load(),
-		Takeovers:       c.Leadership.Counters.Takeovers.Load(),
-		RevokedTerms:    c.Leadership.Counters.RevokedTerms.Load(),
+		Failovers:       c.Leadership.Counters.Failovers.Load(),
+		RevokedEpochs:   c.Leadership.Counters.RevokedEpochs.Load(),
 		Unordered:       q.Unordered.Load(),
 		Dropped:         q.Dropped.Load(),
 		Settled:         q.Settled.Load(),

@@ -21,7 +21,7 @@ const (
 	// maxStepTries bounds how often a step is sent.
 	maxStepTries = 3
 	// intentPatience is how long an intent has to stand still before it is taken over.
-	intentPatience = txn.LockLease
+	intentPatience = txn.LockTTL
 	// remotePatience is the same for an intent of another site, whose steps may only be late.
 	remotePatience = time.Minute
 	// stagingPatience is the same for a staging key that is being filled. Giving that up fails its command.

@@ -31,7 +31,7 @@ import (
 //	  quiet            the messages are not printed
 //	watch NODE KEY     the client watches a key for its next multi
 //	crash NODE         the node's process ends
-//	wait DURATION      time passes; the periodic questions to witnesses are not printed
+//	wait DURATION      time passes; the periodic questions to probers are not printed
 //	owners KEY...      prints each key's slot and owners, the leader first
 //	state KEY...       prints each live node's values, locks and commit records
 //
@@ -200,7 +200,7 @@ func (tr *tracer) recordCall(from, to string, kind uint8, body []byte, done func
 func (tr *tracer) takeTrace(began time.Time, idle bool) string {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
-	tr.events = slices.DeleteFunc(tr.events, func(e *traceEvent) bool { return idle && strings.HasPrefix(e.what, "Witness") })
+	tr.events = slices.DeleteFunc(tr.events, func(e *traceEvent) bool { return idle && strings.HasPrefix(e.what, "Prober") })
 	slices.SortFunc(tr.events, func(a, b *traceEvent) int {
 		return cmp.Or(a.at.Compare(b.at), cmp.Compare(a.who, b.who), cmp.Compare(a.what, b.what))
 	})
@@ -228,7 +228,7 @@ func describeRequest(kind uint8, body []byte) (string, func(answer []byte) strin
 		return describeMessage(mustDecode(txn.DecodeMessage(body)))
 	case peer.KindLeadership:
 		return describeLeadership(body)
-	case peer.KindRecordInTerm:
+	case peer.KindRecordInEpoch:
 		record, _ := wire.CutRecordTrailer(body)
 		return describeRequest(peer.KindCommitRecord, record)
 	case peer.KindApply:
@@ -269,13 +269,13 @@ func describeLeadership(body []byte) (string, func(answer []byte) string) {
 		request += fmt.Sprint(" slot ", slot)
 	}
 	for _, r := range m.Revocations {
-		request += fmt.Sprintf(", revoke term %d of %s", r.Term, r.Node)
+		request += fmt.Sprintf(", revoke epoch %d of %s", r.Epoch, r.Node)
 	}
 	return request, func(answer []byte) string {
 		switch a, _ := leadership.DecodeAnswer(answer); {
 		case !a.OK:
 			return "busy"
-		case m.Kind == leadership.KindWitness && !a.Reaches:
+		case m.Kind == leadership.KindProber && !a.Reaches:
 			return "not reached"
 		}
 		return "ok"

@@ -239,7 +239,7 @@ func TestNoPartBeforeTheRecord(t *testing.T) {
 				t.Errorf("%s: %v %v", c.Name, c.Reply, c.Failed())
 			}
 		}
-		time.Sleep(2 * txn.LockLease) // the leaders have found the only record
+		time.Sleep(2 * txn.LockTTL) // the leaders have found the only record
 		for _, want := range []bool{false, true} {
 			for name, n := range r.nodes {
 				for _, k := range []string{"a", "b", "c"} {

@@ -42,7 +42,7 @@ func (d direct) Call(to string, _ peer.Class, kind uint8, body []byte, _ time.Ti
 		n.Forwarder.ServeExec(d.from, body, stamp(), a)
 	case peer.KindTxn:
 		n.Participant.ServeTxn(d.from, body, false, a)
-	case peer.KindLeadership, peer.KindRecordInTerm, peer.KindSettle, peer.KindProgress:
+	case peer.KindLeadership, peer.KindRecordInEpoch, peer.KindSettle, peer.KindProgress:
 		n.serve(d.from, kind, body, a)
 	case peer.KindApply, peer.KindHint:
 		if plain, to := n.OpenCopy(quorum.Copy{From: d.from, Kind: kind, Request: body, Sent: stamp()}, a); to != nil {

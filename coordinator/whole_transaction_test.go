@@ -32,7 +32,7 @@ func (r *rig) wantWholeOrAbsent(when string) (holders int) {
 
 // At W = 1 no admission comes first. So nobody may get a part of a transaction that its leader could still lose in a crash.
 func TestUnsyncedTransactionIsNotRepairedAtW1(t *testing.T) {
-	withTerms(t, 3, func(r *termRig) {
+	withEpochs(t, 3, func(r *epochRig) {
 		r.realReads = true
 		lead := r.nodes[r.list("{t}").Owners[0]]
 		r.setSync(lead.name, 100*time.Millisecond)

@@ -237,7 +237,7 @@ func (h *heldGroup) retireDots() {
 	}
 }
 
-// report tells the callers that the group has ended, and only then the readers: after a drop they have to find the term ended.
+// report tells the callers that the group has ended, and only then the readers: after a drop they have to find the epoch ended.
 func (h *heldGroup) report(isStored bool) {
 	for i := range h.works {
 		h.works[i].update.Hold.Ended(isStored)

@@ -258,7 +258,7 @@ func TestGroupsThatFollowADrop(t *testing.T) {
 		requireState(t, isStored, admitted)
 		g.requireValue(keyB, "(nil)")
 		if g.requireValue(keyC, "3"); !wasHeld || g.Held(keyA.Slot) != nil {
-			t.Error("readers have gone on before the caller could end its term, or still wait")
+			t.Error("readers have gone on before the caller could end its epoch, or still wait")
 		}
 	})
 }

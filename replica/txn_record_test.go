@@ -26,7 +26,7 @@ func (g *rig) record(b CommitRecordBatch) error {
 	return <-done
 }
 
-// The holder of a large record leaves its coordinator more time, unless a takeover waits.
+// The holder of a large record leaves its coordinator more time, unless a failover waits.
 func TestLargeRecordIsStaleLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := startRig(t, storage.Options{FS: vfs.NewMem()}, Options{Lanes: 1})

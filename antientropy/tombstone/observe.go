@@ -65,7 +65,7 @@ func (a *Auditor) Observe(name string, kind uint8, body []byte) {
 // mayCarryCells reports whether a kind of request, or its answer, can leave a copy of a key at a node.
 func mayCarryCells(kind uint8) bool {
 	switch kind {
-	case peer.KindApply, peer.KindHint, peer.KindCommitRecord, peer.KindRecordInTerm, peer.KindShip, peer.KindShipChecked,
+	case peer.KindApply, peer.KindHint, peer.KindCommitRecord, peer.KindRecordInEpoch, peer.KindShip, peer.KindShipChecked,
 		peer.KindRead, peer.KindFields, peer.KindRows, peer.KindRelay, peer.KindRelayed, peer.KindExec, peer.KindTxn:
 		return true
 	}

@@ -31,7 +31,7 @@ func drawID(t *rapid.T) RequestID {
 func drawStamp(t *rapid.T) Stamp {
 	return Stamp{
 		Progress: rapid.Make[Progress]().Draw(t, "progress"), Seq: rapid.Make[Seq]().Draw(t, "seq"),
-		Term: rapid.Make[leadership.Term]().Draw(t, "term"), W: rapid.Byte().Draw(t, "w"), IsLinked: rapid.Bool().Draw(t, "linked"),
+		Epoch: rapid.Make[leadership.Epoch]().Draw(t, "epoch"), W: rapid.Byte().Draw(t, "w"), IsLinked: rapid.Bool().Draw(t, "linked"),
 		Reporter: rapid.Make[Process]().Draw(t, "reporter"), After: rapid.Make[[]Seq]().Draw(t, "after"), Processes: drawProcesses(t),
 	}
 }
@@ -83,10 +83,10 @@ func TestTruncatedStampIsRefused(t *testing.T) {
 func TestRequestRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		r := Request{drawID(t), rapid.Make[leadership.Term]().Draw(t, "term"), drawProcesses(t)}
+		r := Request{drawID(t), rapid.Make[leadership.Epoch]().Draw(t, "epoch"), drawProcesses(t)}
 		encoded := r.Append(nil)
 		d := codec.Read(encoded)
-		if got := ReadRequest(&d); !d.Done() || !isSame(got, r) || got.IsZero() != (r.Term == 0) {
+		if got := ReadRequest(&d); !d.Done() || !isSame(got, r) || got.IsZero() != (r.Epoch == 0) {
 			t.Fatalf("%+v has become %+v", r, got)
 		}
 		for n := range encoded {
@@ -149,7 +149,7 @@ func TestRecordIDs(t *testing.T) {
 func FuzzDecodeStamp(f *testing.F) {
 	self := ProcessOf("B", 1)
 	request := Request{RequestID{"C", 1, 2}, 1, Processes{}.With(self)}
-	seed := Stamp{Seq: 1, Term: 1, W: 2, Processes: request.Processes, Receipts: Receipts{}.With(request.ID, []byte("+OK"))}
+	seed := Stamp{Seq: 1, Epoch: 1, W: 2, Processes: request.Processes, Receipts: Receipts{}.With(request.ID, []byte("+OK"))}
 	f.Add(seed.Append(nil))
 	seed.After = []Seq{300}
 	f.Add(seed.Append(nil))

@@ -22,8 +22,8 @@ func (s State) String() string { return [...]string{"pending", "admitted", "doom
 // Write is some writes that a leader stores or drops together. [Leader.Begin], an [Leader.AddCopy] for each of its
 // copies, [Leader.Seal] and [Leader.End] follow each other. Between the last two it is decided.
 type Write struct {
-	Term   leadership.Term // that of its request
-	Caller any             // for the caller's use
+	Epoch  leadership.Epoch // that of its request
+	Caller any              // for the caller's use
 
 	state    State
 	isSealed bool
@@ -49,7 +49,7 @@ type Leader struct {
 	copies    []sentCopy         // from progress.Done+1 on
 	last      [storage.Slots]Seq // the last copy with a cell of each slot
 	undecided []*Write
-	closed    leadership.Term // no write up to this term begins
+	closed    leadership.Epoch // no write up to this epoch begins
 }
 
 // NewLeader returns the Leader of a process that has just started.
@@ -60,7 +60,7 @@ func (l *Leader) Progress() Progress { return l.progress }
 
 // Begin comes before a write runs, and reports whether it may. It may be repeated.
 func (l *Leader) Begin(w *Write) bool {
-	if w.Term <= l.closed {
+	if w.Epoch <= l.closed {
 		return false
 	}
 	if !slices.Contains(l.undecided, w) {
@@ -72,7 +72,7 @@ func (l *Leader) Begin(w *Write) bool {
 // AddCopy numbers a copy with cells of some slots, and fills in what its stamp says about its place among the others.
 // The copies of a slot have to be added in the order in which their writes have run.
 func (l *Leader) AddCopy(w *Write, slots []uint16, s *Stamp) {
-	s.Seq, s.Term, s.After = l.progress.Done+Seq(len(l.copies))+1, w.Term, s.After[:0]
+	s.Seq, s.Epoch, s.After = l.progress.Done+Seq(len(l.copies))+1, w.Epoch, s.After[:0]
 	for _, slot := range slots {
 		if earlier := l.last[slot]; !slices.Contains(s.After, earlier) && l.isPending(earlier) { // this copy is not pending yet
 			s.After = append(s.After, earlier)
@@ -134,17 +134,17 @@ func (l *Leader) decide(w *Write, state State) {
 	w.state, l.undecided = state, slices.DeleteFunc(l.undecided, func(other *Write) bool { return other == w })
 }
 
-// Close lets no further write up to a term begin, and reports whether those that have begun are decided (rule 9).
-func (l *Leader) Close(term leadership.Term) (isDrained bool) {
-	l.closed = max(l.closed, term)
-	return !slices.ContainsFunc(l.undecided, func(w *Write) bool { return w.Term <= term })
+// Close lets no further write up to an epoch begin, and reports whether those that have begun are decided (rule 9).
+func (l *Leader) Close(epoch leadership.Epoch) (isDrained bool) {
+	l.closed = max(l.closed, epoch)
+	return !slices.ContainsFunc(l.undecided, func(w *Write) bool { return w.Epoch <= epoch })
 }
 
-// Revoke dooms the pending writes up to a term. It returns those that are sealed.
-func (l *Leader) Revoke(term leadership.Term) (decided []*Write) {
-	l.Close(term)
+// Revoke dooms the pending writes up to an epoch. It returns those that are sealed.
+func (l *Leader) Revoke(epoch leadership.Epoch) (decided []*Write) {
+	l.Close(epoch)
 	for _, w := range slices.Clone(l.undecided) {
-		if w.Term > term {
+		if w.Epoch > epoch {
 			continue
 		}
 		if l.decide(w, Doomed); w.isSealed {

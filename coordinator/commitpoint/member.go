@@ -21,14 +21,14 @@ const (
 )
 
 func (v Verdict) String() string {
-	return [...]string{"it is admitted", "its term is revoked", "it does not name this process", "an earlier copy is missing"}[v]
+	return [...]string{"it is admitted", "its epoch is revoked", "it does not name this process", "an earlier copy is missing"}[v]
 }
 
 // Copy is an admitted copy.
 type Copy struct {
 	Leader  string
 	Seq     Seq
-	Term    leadership.Term
+	Epoch   leadership.Epoch
 	Sent    hlc.Timestamp
 	Record  wire.TxnID // zero: it has none
 	Kind    uint8
@@ -57,11 +57,11 @@ const maxTail = 1 << 14
 // NewMember returns the Member of a process that has just started.
 func NewMember(self Process) *Member { return &Member{self: self, tails: map[string]*tail{}} }
 
-// Receive judges a copy with some stamp. revoked is the last of the leader's terms that this node has revoked. The caller must
+// Receive judges a copy with some stamp. revoked is the last of the leader's epochs that this node has revoked. The caller must
 // not let a barrier pass between reading that and this call.
-func (m *Member) Receive(c Copy, s *Stamp, revoked leadership.Term) Verdict {
+func (m *Member) Receive(c Copy, s *Stamp, revoked leadership.Epoch) Verdict {
 	switch {
-	case s.Term <= revoked:
+	case s.Epoch <= revoked:
 		return Revoked
 	case !s.Processes.Has(m.self):
 		return NotNamed
@@ -74,7 +74,7 @@ func (m *Member) Receive(c Copy, s *Stamp, revoked leadership.Term) Verdict {
 	if len(t.copies) >= maxTail {
 		m.Lose(c.Leader)
 	}
-	c.Seq, c.Term = s.Seq, s.Term
+	c.Seq, c.Epoch = s.Seq, s.Epoch
 	t.copies = append(t.copies, c)
 	t.keepReceipts(s.Receipts)
 	return Admit
@@ -122,11 +122,11 @@ func (m *Member) Lose(leader string) {
 	m.toSpread, t.copies = append(m.toSpread, t.copies...), nil
 }
 
-// Revoke has the tails spread that have a copy of a revoked term. The others in them may be what that builds on.
-func (m *Member) Revoke(revoked func(leader string) leadership.Term) {
+// Revoke has the tails spread that have a copy of a revoked epoch. The others in them may be what that builds on.
+func (m *Member) Revoke(revoked func(leader string) leadership.Epoch) {
 	for _, leader := range slices.Sorted(maps.Keys(m.tails)) {
 		last := revoked(leader)
-		if slices.ContainsFunc(m.tails[leader].copies, func(c Copy) bool { return c.Term <= last }) {
+		if slices.ContainsFunc(m.tails[leader].copies, func(c Copy) bool { return c.Epoch <= last }) {
 			m.Lose(leader)
 		}
 	}

@@ -11,7 +11,7 @@ func TestLongTailIsSpread(t *testing.T) {
 		if len(m.TakeToSpread()) > 0 {
 			t.Fatalf("the tail is spread before copy %d", seq)
 		}
-		m.Receive(Copy{Leader: "A"}, &Stamp{Seq: seq, Term: 1, Processes: Processes{}.With(self)}, 0)
+		m.Receive(Copy{Leader: "A"}, &Stamp{Seq: seq, Epoch: 1, Processes: Processes{}.With(self)}, 0)
 	}
 	if spread, oldest := len(m.TakeToSpread()), m.Oldest()["A"]; spread != maxTail || oldest != maxTail+1 {
 		t.Errorf("%d copies are spread, and the tail begins with copy %d", spread, oldest)

@@ -18,7 +18,7 @@ var (
 	errOrder      = errors.New("a copy is admitted without one that it follows")
 	errForgotten  = errors.New("an admitted copy is neither at W disks nor in its tail")
 	errReply      = errors.New("a write has its reply, and is not at W disks")
-	errBarrier    = errors.New("a barrier has passed a copy of a revoked term")
+	errBarrier    = errors.New("a barrier has passed a copy of a revoked epoch")
 	errRecord     = errors.New("a commit record is deleted whose copy is not at W disks")
 )
 
@@ -52,7 +52,7 @@ const (
 	noFlaw          flaw = ""
 	namesNodes      flaw = "a request names nodes instead of processes"
 	asksOneNode     flaw = "an origin asks only one of the named nodes"
-	keepsTerm       flaw = "a member answers without revoking the term"
+	keepsEpoch      flaw = "a member answers without revoking the epoch"
 	skipsSpread     flaw = "a member answers without spreading its tail"
 	storesFirst     flaw = "a leader stores without an admission"
 	omitsAfter      flaw = "a copy does not name those that it follows"
@@ -65,7 +65,7 @@ func TestModelNeedsItsRules(t *testing.T) {
 	for flaw, want := range map[flaw][]error{
 		namesNodes:      {errTwice},
 		asksOneNode:     {errTwice},
-		keepsTerm:       {errTwice, errReply},
+		keepsEpoch:      {errTwice, errReply},
 		skipsSpread:     {errBarrier},
 		storesFirst:     {errUnadmitted},
 		omitsAfter:      {errOrder},

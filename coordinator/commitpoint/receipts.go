@@ -120,7 +120,7 @@ func (m *Member) ExpireReceipts(now hlc.Timestamp) {
 	}
 }
 
-// Find returns what this process knows of a request to a leader. The caller has revoked the request's term, and has since
+// Find returns what this process knows of a request to a leader. The caller has revoked the request's epoch, and has since
 // spread all copies that the member has given it.
 func (m *Member) Find(leader string, request *Request) (f Finding) {
 	if !request.Processes.Has(m.self) {

@@ -58,24 +58,24 @@ func ReadRequestID(d *codec.Reader) RequestID {
 
 // Request is some commands that one leader runs, as rule 10 names them. The zero Request is none.
 //
-//	ID, term, processes as bytes
+//	ID, epoch, processes as bytes
 type Request struct {
 	ID RequestID
-	// Term is the leader's first that the origin had not revoked. The leader may run the request in a later one, but its copies
+	// Epoch is the leader's first that the origin had not revoked. The leader may run the request in a later one, but its copies
 	// name this one.
-	Term      leadership.Term
+	Epoch     leadership.Epoch
 	Processes Processes
 }
 
 // IsZero reports whether there is no request.
-func (r *Request) IsZero() bool { return r.Term == 0 }
+func (r *Request) IsZero() bool { return r.Epoch == 0 }
 
 // Append appends the encoding of r.
 func (r *Request) Append(dst []byte) []byte {
-	return codec.AppendBytes(binary.AppendUvarint(r.ID.Append(dst), uint64(r.Term)), []byte(r.Processes))
+	return codec.AppendBytes(binary.AppendUvarint(r.ID.Append(dst), uint64(r.Epoch)), []byte(r.Processes))
 }
 
 // ReadRequest reads what Append has encoded. The result aliases the reader's bytes.
 func ReadRequest(d *codec.Reader) Request {
-	return Request{ID: ReadRequestID(d), Term: leadership.Term(d.Uint()), Processes: d.Bytes()}
+	return Request{ID: ReadRequestID(d), Epoch: leadership.Epoch(d.Uint()), Processes: d.Bytes()}
 }

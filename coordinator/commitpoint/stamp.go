@@ -33,11 +33,11 @@ func ReadProgress(d *codec.Reader) Progress {
 
 // Stamp is what a copy says besides its cells, until it is admitted.
 //
-//	progress, seq, term, W 1, linked 1, reporter 8, n, n × after, processes as bytes, any number of receipts
+//	progress, seq, epoch, W 1, linked 1, reporter 8, n, n × after, processes as bytes, any number of receipts
 type Stamp struct {
 	Progress
 	Seq      Seq
-	Term     leadership.Term // that of the request
+	Epoch    leadership.Epoch // that of the request
 	W        uint8
 	IsLinked bool    // it has several keys of a transaction (rule 7)
 	Reporter Process // reports its admission at once, before it stores the copy; 0: none does
@@ -49,7 +49,7 @@ type Stamp struct {
 
 // Append appends the encoding of s.
 func (s *Stamp) Append(dst []byte) []byte {
-	dst = binary.AppendUvarint(binary.AppendUvarint(s.Progress.Append(dst), uint64(s.Seq)), uint64(s.Term))
+	dst = binary.AppendUvarint(binary.AppendUvarint(s.Progress.Append(dst), uint64(s.Seq)), uint64(s.Epoch))
 	linked := byte(0)
 	if s.IsLinked {
 		linked = 1
@@ -66,7 +66,7 @@ func (s *Stamp) Append(dst []byte) []byte {
 func DecodeStamp(encoded []byte) (s Stamp, ok bool) {
 	d := codec.Read(encoded)
 	s = Stamp{
-		Progress: ReadProgress(&d), Seq: Seq(d.Uint()), Term: leadership.Term(d.Uint()),
+		Progress: ReadProgress(&d), Seq: Seq(d.Uint()), Epoch: leadership.Epoch(d.Uint()),
 		W: d.Byte(), IsLinked: d.Byte() == 1, Reporter: Process(d.Uint64()),
 	}
 	for range d.Count(1) {

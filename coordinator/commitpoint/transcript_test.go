@@ -21,13 +21,13 @@ import (
 // TestTranscripts replays the files in testdata/transcripts. A leads, B, C and D are members, and a write has the name of its
 // request. Nothing happens by itself: the transcript is the driver. A block has some of these commands, one on each line:
 //
-//	request x [term=1] [names=BC] [origin=C] [at=5s]   names a request, at some time after the start
+//	request x [epoch=1] [names=BC] [origin=C] [at=5s]   names a request, at some time after the start
 //	begin x, seal x, end x [missed], reset x           are the leader's steps with a write
 //	copy x slots=(0,1) [linked] [bytes=100]            adds a copy, whose receipt has its number and some padding
-//	write x [slots=…] [term=1] …                       is request, begin, copy and seal
+//	write x [slots=…] [epoch=1] …                       is request, begin, copy and seal
 //	send 1 to=B [fresh] [from=E]                       delivers a copy, as it was made or refreshed, or in another leader's name
 //	admit 1                                            tells the leader of an admission
-//	close term=1, revoke at=A term=1                   have the leader end a term, or a node revoke one of A's
+//	close epoch=1, revoke at=A epoch=1                   have the leader end an epoch, or a node revoke one of A's
 //	progress to=B, lose at=B, tails at=B               tell a member of A's progress or loss, and show its oldest copies
 //	spread at=B [fails]                                ends the spreading of all copies that are due
 //	expire at=B now=10s                                frees old receipts
@@ -60,7 +60,7 @@ type transcript struct {
 
 type transcriptMember struct {
 	*Member
-	revoked   leadership.Term // of A
+	revoked   leadership.Epoch // of A
 	spreading []Copy
 	records   map[wire.TxnID]int
 }
@@ -89,7 +89,7 @@ func (c command) number(key string, otherwise int) int {
 	return otherwise
 }
 
-func (c command) term() leadership.Term { return leadership.Term(c.number("term", 1)) }
+func (c command) epoch() leadership.Epoch { return leadership.Epoch(c.number("epoch", 1)) }
 
 func (c command) time(key string) hlc.Timestamp {
 	since, err := time.ParseDuration(c.text(key, "0s"))
@@ -137,7 +137,7 @@ func (s *transcript) dispatch(c command) {
 	case "reset":
 		w := s.writes[c.subject()]
 		w.Reset()
-		w.Term = w.request.Term
+		w.Epoch = w.request.Epoch
 	case "admit":
 		if w := s.leader.Admit(Seq(s.numberOf(c))); w != nil {
 			s.sayDecided(w)
@@ -145,9 +145,9 @@ func (s *transcript) dispatch(c command) {
 			s.say("the admission of copy %s decides nothing", c.subject())
 		}
 	case "close":
-		s.say("A's writes up to term %d are decided: %t", c.term(), s.leader.Close(c.term()))
+		s.say("A's writes up to epoch %d are decided: %t", c.epoch(), s.leader.Close(c.epoch()))
 	case "revoke":
-		s.revoke(c.text("at", ""), c.term())
+		s.revoke(c.text("at", ""), c.epoch())
 	case "restart":
 		s.start(c.subject())
 	default:
@@ -177,7 +177,7 @@ func (s *transcript) dispatchToMember(c command) {
 		s.settled = s.writes[c.subject()]
 		s.settlement = NewSettlement(s.settled.named)
 	case "ask":
-		s.revoke(c.subject(), s.settled.request.Term)
+		s.revoke(c.subject(), s.settled.request.Epoch)
 		s.takeMembersWork()
 		s.spread(c.subject(), true)
 		s.addFinding(c.subject(), s.members[c.subject()].Find("A", &s.settled.request))
@@ -207,9 +207,9 @@ func (s *transcript) numberOf(c command) int {
 }
 
 func (s *transcript) nameRequest(c command) {
-	w := &namedWrite{Write: Write{Term: c.term(), Caller: c.subject()}, named: strings.Split(c.text("names", "BC"), "")}
+	w := &namedWrite{Write: Write{Epoch: c.epoch(), Caller: c.subject()}, named: strings.Split(c.text("names", "BC"), "")}
 	nonce := uint64(c.number("nonce", len(s.writes)))
-	w.request = Request{ID: RequestID{c.text("origin", "C"), c.time("at"), nonce}, Term: c.term()}
+	w.request = Request{ID: RequestID{c.text("origin", "C"), c.time("at"), nonce}, Epoch: c.epoch()}
 	for _, node := range w.named {
 		w.request.Processes = w.request.Processes.With(s.processOf(node))
 	}
@@ -246,16 +246,16 @@ func (s *transcript) seal(c command) {
 
 func (s *transcript) sayDecided(w *Write) { s.say("%s is %v", w.Caller, w.State()) }
 
-func (s *transcript) revoke(node string, term leadership.Term) {
+func (s *transcript) revoke(node string, epoch leadership.Epoch) {
 	if node == "A" {
-		for _, w := range s.leader.Revoke(term) {
+		for _, w := range s.leader.Revoke(epoch) {
 			s.sayDecided(w)
 		}
 		return
 	}
 	m := s.members[node]
-	m.revoked = max(m.revoked, term)
-	m.Revoke(func(leader string) leadership.Term { return map[string]leadership.Term{"A": m.revoked}[leader] })
+	m.revoked = max(m.revoked, epoch)
+	m.Revoke(func(leader string) leadership.Epoch { return map[string]leadership.Epoch{"A": m.revoked}[leader] })
 }
 
 func (s *transcript) send(c command, node string) {

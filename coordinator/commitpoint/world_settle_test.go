@@ -28,13 +28,13 @@ type try struct {
 func (w *world) forward(j *job) {
 	t := &try{job: j, leader: w.anyLeader()}
 	t.request.ID = RequestID{Origin: j.origin.node.name, Time: hlc.TimestampAt(w.now), Nonce: w.Uint64()}
-	t.request.Term = j.origin.revoked[t.leader.name] + 1
+	t.request.Epoch = j.origin.revoked[t.leader.name] + 1
 	for _, n := range w.others(t.leader) {
 		if len(t.named) == 0 || !w.oneIn(4) {
 			t.named, t.request.Processes = append(t.named, n), t.request.Processes.With(n.id)
 		}
 	}
-	w.say("%s sends job %d to %s, in term %d", j.origin.node.name, j.id, t.leader.name, t.request.Term)
+	w.say("%s sends job %d to %s, in epoch %d", j.origin.node.name, j.id, t.leader.name, t.request.Epoch)
 	w.send(t.leader, func(p *process) { w.runRequest(p, t) })
 	w.later(j.origin, func() { w.awaitLeader(t) })
 }
@@ -99,15 +99,15 @@ func (w *world) settle(t *try) {
 
 func (w *world) serveSettle(m *process, t *try, take func(Finding)) {
 	leader := t.leader.name
-	if w.flaw != keepsTerm {
-		w.revoke(m, leader, t.request.Term)
+	if w.flaw != keepsEpoch {
+		w.revoke(m, leader, t.request.Epoch)
 	}
 	if w.flaw != skipsSpread {
 		w.tendTails(m)
 		w.finishSpread(m)
 	}
 	for _, c := range m.kept() {
-		w.require(c.Leader != leader || c.Term > m.revoked[leader], errBarrier, w.copyOf(c))
+		w.require(c.Leader != leader || c.Epoch > m.revoked[leader], errBarrier, w.copyOf(c))
 	}
 	w.later(m, func() {
 		f, _ := DecodeFinding(m.member.Find(leader, &t.request).Encode())
@@ -126,7 +126,7 @@ func (w *world) conclude(t *try, f Finding) {
 		w.met["receipt"]++
 	case f.IsComplete:
 		w.met["repeated"]++
-		w.revoke(t.job.origin, t.leader.name, t.request.Term)
+		w.revoke(t.job.origin, t.leader.name, t.request.Epoch)
 		w.forward(t.job)
 	default:
 		w.met["uncertain"]++

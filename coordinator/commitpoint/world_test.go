@@ -44,17 +44,17 @@ type process struct {
 	id      Process
 	leader  *Leader
 	member  *Member
-	revoked map[string]leadership.Term // with its own terms
+	revoked map[string]leadership.Epoch // with its own epochs
 
-	held      []*run          // in the order in which they have run
-	dropped   leadership.Term // as in package leadership
+	held      []*run           // in the order in which they have run
+	dropped   leadership.Epoch // as in package leadership
 	spreading []Copy
 	records   map[wire.TxnID]*modelCopy
 }
 
-func (p *process) String() string        { return fmt.Sprint(p.node.name, p.node.starts) }
-func (p *process) isRunning() bool       { return p.node.process == p }
-func (p *process) term() leadership.Term { return p.revoked[p.node.name] + 1 }
+func (p *process) String() string          { return fmt.Sprint(p.node.name, p.node.starts) }
+func (p *process) isRunning() bool         { return p.node.process == p }
+func (p *process) epoch() leadership.Epoch { return p.revoked[p.node.name] + 1 }
 
 // task is a message under way, or work that a process has yet to do. Any task may be next.
 type task struct {
@@ -85,7 +85,7 @@ func (w *world) start(n *node) {
 	}
 	n.process = &process{
 		node: n, id: id, leader: NewLeader(ProcessOf(n.name, n.starts)), member: NewMember(id),
-		revoked: map[string]leadership.Term{}, records: map[wire.TxnID]*modelCopy{},
+		revoked: map[string]leadership.Epoch{}, records: map[wire.TxnID]*modelCopy{},
 	}
 }
 
@@ -161,7 +161,7 @@ func (w *world) fail() {
 			w.tasks = slices.Delete(w.tasks, at, at+1)
 		}
 	case kind < 8:
-		w.revoke(n.process, leader.name, leader.term())
+		w.revoke(n.process, leader.name, leader.epoch())
 	case kind < 10:
 		w.say("%s restarts", n.name)
 		w.met["restart"]++
@@ -179,13 +179,13 @@ func (w *world) fail() {
 	}
 }
 
-func (w *world) revoke(p *process, node string, term leadership.Term) {
-	if term <= p.revoked[node] {
+func (w *world) revoke(p *process, node string, epoch leadership.Epoch) {
+	if epoch <= p.revoked[node] {
 		return
 	}
-	w.say("%s revokes term %d of %s", p.node.name, term, node)
-	if p.revoked[node] = term; node == p.node.name {
-		for _, write := range p.leader.Revoke(term) {
+	w.say("%s revokes epoch %d of %s", p.node.name, epoch, node)
+	if p.revoked[node] = epoch; node == p.node.name {
+		for _, write := range p.leader.Revoke(epoch) {
 			w.decided(write.Caller.(*run))
 		}
 	}
@@ -205,7 +205,7 @@ func (w *world) askProgress(p *process, leader *node) {
 
 // tendTails begins to spread what is due, and deletes the obsolete records.
 func (w *world) tendTails(p *process) {
-	p.member.Revoke(func(leader string) leadership.Term { return p.revoked[leader] })
+	p.member.Revoke(func(leader string) leadership.Epoch { return p.revoked[leader] })
 	if copies := p.member.TakeToSpread(); len(copies) > 0 {
 		p.spreading = append(p.spreading, copies...)
 		w.later(p, func() { w.finishSpread(p) })

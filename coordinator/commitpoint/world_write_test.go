@@ -16,7 +16,7 @@ type run struct {
 	job    *job
 	try    *try
 	leader *process
-	term   leadership.Term // the leader's, which may be later than the request's
+	epoch  leadership.Epoch // the leader's, which may be later than the request's
 	write  Write
 	copies []*modelCopy
 
@@ -48,15 +48,15 @@ func indexOf(c Copy) int {
 func (w *world) copyOf(c Copy) *modelCopy { return w.copies[indexOf(c)] }
 
 func (w *world) runRequest(p *process, t *try) {
-	w.revoke(p, p.node.name, t.request.Term-1)
-	r := &run{job: t.job, try: t, leader: p, term: p.term()}
-	r.write = Write{Term: t.request.Term, Caller: r}
+	w.revoke(p, p.node.name, t.request.Epoch-1)
+	r := &run{job: t.job, try: t, leader: p, epoch: p.epoch()}
+	r.write = Write{Epoch: t.request.Epoch, Caller: r}
 	if !p.leader.Begin(&r.write) {
 		w.refuse(p, t)
 		return
 	}
 	if w.IntN(400) < w.faults { // while the lane runs the write
-		w.revoke(p, p.node.name, t.request.Term)
+		w.revoke(p, p.node.name, t.request.Epoch)
 	}
 	for range 1 + w.IntN(2) {
 		w.addCopy(r, [][]uint16{{0}, {1}, {0, 1}, {0, 0}}[w.IntN(4)])
@@ -71,8 +71,8 @@ func (w *world) runRequest(p *process, t *try) {
 func (w *world) addCopy(r *run, slots []uint16) {
 	p := r.leader
 	c := &modelCopy{index: len(w.copies), run: r, slots: slots, disks: map[*node]bool{}, acks: map[*node]bool{}}
-	for _, earlier := range w.copies { // a takeover has come between a dropped term and this write
-		if earlier.run.leader == p && earlier.run.term > p.dropped && earlier.sharesSlot(c) {
+	for _, earlier := range w.copies { // a failover has come between a dropped epoch and this write
+		if earlier.run.leader == p && earlier.run.epoch > p.dropped && earlier.sharesSlot(c) {
 			c.follows = append(c.follows, earlier)
 		}
 	}
@@ -81,7 +81,7 @@ func (w *world) addCopy(r *run, slots []uint16) {
 	if p.leader.AddCopy(&r.write, slots, &s); w.flaw == omitsAfter {
 		s.After = nil
 	}
-	w.say("%s sends %v: slots %v, term %d, number %d, after %v", p.node.name, c, slots, s.Term, s.Seq, s.After)
+	w.say("%s sends %v: slots %v, epoch %d, number %d, after %v", p.node.name, c, slots, s.Epoch, s.Seq, s.After)
 	c.stamp, r.copies, w.copies = s.Append(nil), append(r.copies, c), append(w.copies, c)
 	for _, n := range w.others(p.node) {
 		w.send(n, func(m *process) { w.receive(m, c, c.stamp) })
@@ -118,7 +118,7 @@ func (w *world) receive(m *process, c *modelCopy, encoded []byte) {
 func (w *world) offerAgain(c *modelCopy, to *node, verdict Verdict) {
 	r := c.run
 	if verdict == Revoked {
-		w.revoke(r.leader, r.leader.node.name, r.write.Term)
+		w.revoke(r.leader, r.leader.node.name, r.write.Epoch)
 	}
 	if r.write.State() == Doomed || r.hasEnded {
 		return
@@ -178,8 +178,8 @@ func (w *world) endHeld(p *process) {
 
 // drop is [leadership.Drop].
 func (w *world) drop(r *run) {
-	if p := r.leader; r.term > p.dropped {
-		p.dropped = p.term()
+	if p := r.leader; r.epoch > p.dropped {
+		p.dropped = p.epoch()
 		w.revoke(p, p.node.name, p.dropped)
 	}
 }

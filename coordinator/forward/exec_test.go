@@ -29,13 +29,13 @@ func drawExec(t *rapid.T) *Exec {
 		},
 		Shared: rapid.Bool().Draw(t, "shared"),
 	}
-	if x.HasTerms = rapid.Bool().Draw(t, "has terms"); x.HasTerms {
-		x.Revoked = leadership.Term(rapid.Uint64().Draw(t, "revoked"))
+	if x.HasEpochs = rapid.Bool().Draw(t, "has epochs"); x.HasEpochs {
+		x.Revoked = leadership.Epoch(rapid.Uint64().Draw(t, "revoked"))
 	}
 	bytes := rapid.SliceOfN(rapid.Byte(), 0, 40)
 	if rapid.Bool().Draw(t, "is a request") {
 		id := commitpoint.RequestID{Origin: "n1", Time: hlc.Timestamp(rapid.Uint64Min(1).Draw(t, "time")), Nonce: rapid.Uint64().Draw(t, "nonce")}
-		x.Request = commitpoint.Request{ID: id, Term: leadership.Term(rapid.Uint64Min(1).Draw(t, "term"))}
+		x.Request = commitpoint.Request{ID: id, Epoch: leadership.Epoch(rapid.Uint64Min(1).Draw(t, "epoch"))}
 		for _, p := range rapid.SliceOfN(rapid.Uint64(), 1, 4).Draw(t, "processes") {
 			x.Request.Processes = x.Request.Processes.With(commitpoint.Process(p))
 		}
@@ -71,7 +71,7 @@ func TestExecCodec(t *testing.T) {
 		if err != nil || left != 1500*time.Microsecond || got.Proto != x.Proto || got.Quorum != x.Quorum || got.Shared != x.Shared {
 			t.Fatal(left, err, got)
 		}
-		if got.HasTerms != x.HasTerms || got.Revoked != x.Revoked || !reflect.DeepEqual(got.Request, x.Request) {
+		if got.HasEpochs != x.HasEpochs || got.Revoked != x.Revoked || !reflect.DeepEqual(got.Request, x.Request) {
 			t.Fatal(got, x)
 		}
 		if len(got.Commands) != len(index) {
@@ -150,9 +150,9 @@ func TestRepliesCodec(t *testing.T) {
 	})
 }
 
-// The refusal of a request has the leader's last revoked term, which the origin needs for the next one.
+// The refusal of a request has the leader's last revoked epoch, which the origin needs for the next one.
 func TestRepliesToARequest(t *testing.T) {
-	x := &Exec{Request: commitpoint.Request{Term: 3}, Revoked: 5}
+	x := &Exec{Request: commitpoint.Request{Epoch: 3}, Revoked: 5}
 	want := []outcome{{statusInDoubt, nil}, {statusNoReceipt, nil}, {statusFenced, []byte{5}}}
 	for _, err := range []error{quorum.ErrInDoubt, quorum.ErrNoReceipt, replica.ErrFenced} {
 		x.Commands = append(x.Commands, Command{Class: command.RMW, Err: err})
@@ -182,7 +182,7 @@ func FuzzExec(f *testing.F) {
 	}}
 	f.Add(AppendExec(nil, x, []int32{0, 1}, time.Second))
 	f.Add(AppendExec(nil, x, []int32{1}, 0))
-	x.Request = commitpoint.Request{ID: commitpoint.RequestID{Origin: "n1", Time: 5}, Term: 1, Processes: commitpoint.Processes{}.With(7)}
+	x.Request = commitpoint.Request{ID: commitpoint.RequestID{Origin: "n1", Time: 5}, Epoch: 1, Processes: commitpoint.Processes{}.With(7)}
 	x.Commands[0].HasReceipt = true
 	f.Add(AppendExec(nil, x, []int32{0, 1}, time.Second))
 	f.Add([]byte{1, 2, 0, 0, 0, 255, 255, 3})

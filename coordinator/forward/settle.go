@@ -46,7 +46,7 @@ func (d *forwardDriver) nameRequest(c *execCall) {
 		return
 	}
 	processes := d.fw.quorums.AppendProcesses(c.processes[:0], c.doubt.Nodes)
-	d.x.Request = commitpoint.Request{ID: d.fw.quorums.NewRequestID(), Term: d.x.Revoked + 1, Processes: processes}
+	d.x.Request = commitpoint.Request{ID: d.fw.quorums.NewRequestID(), Epoch: d.x.Revoked + 1, Processes: processes}
 	c.doubt.Leader, c.doubt.Request, c.processes = c.Node, d.x.Request, processes
 }
 
@@ -55,7 +55,7 @@ func (c *execCall) isRequest() bool { return !c.doubt.Request.IsZero() }
 // takeFenced takes the bytes of a statusFenced, before the command is sent again.
 func (d *forwardDriver) takeFenced(c *execCall, body []byte) {
 	r := codec.Read(body)
-	d.fw.leadership.Step(leadership.Revoke{NodeTerm: leadership.NodeTerm{Node: c.Node, Term: leadership.Term(r.Uint())}})
+	d.fw.leadership.Step(leadership.Revoke{NodeEpoch: leadership.NodeEpoch{Node: c.Node, Epoch: leadership.Epoch(r.Uint())}})
 }
 
 // settleLost settles the requests whose leaders are lost. One that only this node misses may still answer.
@@ -73,7 +73,7 @@ func (d *forwardDriver) settleLost() {
 }
 
 // isMerelyBusy reports whether a call has timed out at a leader that is well, as behind a long script. Settling would end that
-// leader's term, and with it the work that the call has waited for.
+// leader's epoch, and with it the work that the call has waited for.
 func (d *forwardDriver) isMerelyBusy(c *execCall) bool {
 	return c.Delay == peer.Busy && errors.Is(c.Err, peer.ErrTimeout) && time.Since(c.Sent) >= wire.MaxBusy && d.fw.router.Status(c.Node).Health().IsWell()
 }

@@ -6,7 +6,7 @@ type Action any
 // These actions work the gate, which lets updates into the slots that this node leads. They must take effect before
 // the next step.
 type (
-	// Open lets updates begin on some slots, in the current term. It answers an [Acquire].
+	// Open lets updates begin on some slots, in the current epoch. It answers an [Acquire].
 	Open struct {
 		ID    ID
 		Slots Slots
@@ -18,8 +18,8 @@ type (
 	}
 	// CloseAll lets no further update begin on any slot.
 	CloseAll struct{}
-	// Publish replaces the Terms by which the node judges updates, copies and commit records.
-	Publish struct{ Terms Terms }
+	// Publish replaces the Epochs by which the node judges updates, copies and commit records.
+	Publish struct{ Epochs Epochs }
 )
 
 // These actions are messages.
@@ -44,17 +44,17 @@ type (
 		ID   ID
 		Node string
 	}
-	// AwaitCommits waits for the commits that this node has begun, and for the commit records of revoked terms that it
+	// AwaitCommits waits for the commits that this node has begun, and for the commit records of revoked epochs that it
 	// is storing. It may give up, and then names their slots. From now on, the node's transactions must renew the locks
 	// that they hold before they commit.
 	AwaitCommits struct{ ID ID }
 	// RecoverRecords stores the writes of this node's commit records at their quorums. It may give up likewise.
 	RecoverRecords struct{ ID ID }
-	// FindUpdates names those of some slots on which an update has begun in a [Terms.Epoch], or a later one.
+	// FindUpdates names those of some slots on which an update has begun in a [Epochs.Revision], or a later one.
 	FindUpdates struct {
-		ID    ID
-		Slots Slots
-		Epoch uint64
+		ID       ID
+		Slots    Slots
+		Revision uint64
 	}
 )
 
@@ -64,14 +64,14 @@ type (
 	Finish struct {
 		ID     ID
 		Result Result
-		Slots  Slots // of a Confirm: those on which a rival may have missed the update
+		Slots  Slots // of a Confirm: those on which a contender may have missed the update
 	}
-	// Verdict says what the witnesses have found. From now on Via relays the messages to the node; "": nobody does.
+	// Verdict says what the probers have found. From now on Via relays the messages to the node; "": nobody does.
 	Verdict struct{ Node, Via string }
-	// TakingOver says that this node is about to lead in place of an absent rival.
+	// TakingOver says that this node is about to lead in place of an absent contender.
 	TakingOver struct{ From string }
-	// Revoking says that this node has all members revoke the terms of a silent node, up to one.
-	Revoking struct{ NodeTerm }
+	// Revoking says that this node has all members revoke the epochs of a silent node, up to one.
+	Revoking struct{ NodeEpoch }
 )
 
 // Result is how an operation has ended.
@@ -79,9 +79,9 @@ type Result uint8
 
 // The results.
 const (
-	OK        Result = iota
-	Retry            // a peer is busy, or something has changed meanwhile
-	NoWitness        // a peer does not answer, and neither does any witness
+	OK       Result = iota
+	Retry           // a peer is busy, or something has changed meanwhile
+	NoProber        // a peer does not answer, and neither does any prober
 )
 
-func (r Result) String() string { return [...]string{"ok", "retry", "no witness"}[r] }
+func (r Result) String() string { return [...]string{"ok", "retry", "no prober"}[r] }

@@ -9,24 +9,24 @@ import (
 
 // The encoding of peer.KindLeadership. Numbers without a size are varints.
 //
-//	stamp    start 8, term, revoked
+//	stamp    start 8, epoch, revoked
 //	slots    n, n × slot 2
-//	terms    n, n × (node as bytes, term)
-//	message  kind 1, stamp, slots, since, subject as bytes, of, ring, n, n × absent node as bytes, revocations as terms
-//	answer   ok 1, reaches 1, retired 1, stamp, slots, handovers, revocations as terms, rivals as terms,
+//	epochs    n, n × (node as bytes, epoch)
+//	message  kind 1, stamp, slots, since, subject as bytes, of, ring, n, n × absent node as bytes, revocations as epochs
+//	answer   ok 1, reaches 1, retired 1, stamp, slots, handovers, revocations as epochs, contenders as epochs,
 //	         n, n × process
-//	process  node as bytes, term, start 8
+//	process  node as bytes, epoch, start 8
 
 // AppendStamp appends the encoding of a Stamp.
 func AppendStamp(dst []byte, s Stamp) []byte {
 	dst = binary.LittleEndian.AppendUint64(dst, s.Start)
-	dst = binary.AppendUvarint(dst, uint64(s.Term))
+	dst = binary.AppendUvarint(dst, uint64(s.Epoch))
 	return binary.AppendUvarint(dst, uint64(s.Revoked))
 }
 
 // ReadStamp reads what AppendStamp has written.
 func ReadStamp(r *codec.Reader) Stamp {
-	return Stamp{Start: r.Uint64(), Term: Term(r.Uint()), Revoked: Term(r.Uint())}
+	return Stamp{Start: r.Uint64(), Epoch: Epoch(r.Uint()), Revoked: Epoch(r.Uint())}
 }
 
 // Encode returns the encoding of the message.
@@ -41,18 +41,18 @@ func (m Message) Encode() []byte {
 	for _, node := range m.Absent {
 		b = codec.AppendBytes(b, node)
 	}
-	return appendTerms(b, m.Revocations)
+	return appendEpochs(b, m.Revocations)
 }
 
 // DecodeMessage reads a Message, which does not alias b.
 func DecodeMessage(b []byte) (m Message, ok bool) {
 	r := codec.Read(b)
 	m.Kind, m.Stamp, m.Slots = Kind(r.Byte()), ReadStamp(&r), SlotsOf(ReadSlots(&r))
-	m.Since, m.Subject, m.Of, m.Ring = r.Int(), string(r.Bytes()), Term(r.Uint()), r.Uint()
+	m.Since, m.Subject, m.Of, m.Ring = r.Int(), string(r.Bytes()), Epoch(r.Uint()), r.Uint()
 	for range r.Count(1) {
 		m.Absent = append(m.Absent, string(r.Bytes()))
 	}
-	m.Revocations = readTerms(&r)
+	m.Revocations = readEpochs(&r)
 	return m, r.Done() && m.Kind < numKinds
 }
 
@@ -61,7 +61,7 @@ func (a Answer) Encode() []byte {
 	b := AppendStamp([]byte{flag(a.OK), flag(a.Reaches), 0}, a.Stamp)
 	b = AppendSlots(b, a.Slots)
 	b = binary.AppendUvarint(b, a.Handovers)
-	b = appendTerms(appendTerms(b, a.Revocations), a.Rivals)
+	b = appendEpochs(appendEpochs(b, a.Revocations), a.Contenders)
 	return appendProcesses(b, a.Processes)
 }
 
@@ -70,7 +70,7 @@ func DecodeAnswer(b []byte) (a Answer, ok bool) {
 	r := codec.Read(b)
 	a.OK, a.Reaches, _ = r.Byte() != 0, r.Byte() != 0, r.Byte()
 	a.Stamp, a.Slots, a.Handovers = ReadStamp(&r), SlotsOf(ReadSlots(&r)), r.Uint()
-	a.Revocations, a.Rivals, a.Processes = readTerms(&r), readTerms(&r), readProcesses(&r)
+	a.Revocations, a.Contenders, a.Processes = readEpochs(&r), readEpochs(&r), readProcesses(&r)
 	return a, r.Done()
 }
 
@@ -100,25 +100,25 @@ func ReadSlots(r *codec.Reader) []uint16 {
 	return slots
 }
 
-func appendTerms(dst []byte, terms []NodeTerm) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(terms)))
-	for _, t := range terms {
-		dst = binary.AppendUvarint(codec.AppendBytes(dst, t.Node), uint64(t.Term))
+func appendEpochs(dst []byte, epochs []NodeEpoch) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(epochs)))
+	for _, t := range epochs {
+		dst = binary.AppendUvarint(codec.AppendBytes(dst, t.Node), uint64(t.Epoch))
 	}
 	return dst
 }
 
-func readTerms(r *codec.Reader) (terms []NodeTerm) {
+func readEpochs(r *codec.Reader) (epochs []NodeEpoch) {
 	for range r.Count(2) {
-		terms = append(terms, NodeTerm{string(r.Bytes()), Term(r.Uint())})
+		epochs = append(epochs, NodeEpoch{string(r.Bytes()), Epoch(r.Uint())})
 	}
-	return terms
+	return epochs
 }
 
 func appendProcesses(dst []byte, processes []Process) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(processes)))
 	for _, p := range processes {
-		dst = binary.AppendUvarint(codec.AppendBytes(dst, p.Node), uint64(p.Term))
+		dst = binary.AppendUvarint(codec.AppendBytes(dst, p.Node), uint64(p.Epoch))
 		dst = binary.LittleEndian.AppendUint64(dst, p.Start)
 	}
 	return dst
@@ -126,7 +126,7 @@ func appendProcesses(dst []byte, processes []Process) []byte {
 
 func readProcesses(r *codec.Reader) (processes []Process) {
 	for range r.Count(10) {
-		processes = append(processes, Process{NodeTerm{string(r.Bytes()), Term(r.Uint())}, r.Uint64()})
+		processes = append(processes, Process{NodeEpoch{string(r.Bytes()), Epoch(r.Uint())}, r.Uint64()})
 	}
 	return processes
 }

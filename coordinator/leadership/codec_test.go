@@ -26,9 +26,9 @@ func drawMessage(t *rapid.T) Message {
 		Since:       rapid.Int64().Draw(t, "since"),
 		Subject:     rapid.String().Draw(t, "subject"),
 		Ring:        rapid.Uint64().Draw(t, "ring"),
-		Of:          rapid.Make[Term]().Draw(t, "of"),
+		Of:          rapid.Make[Epoch]().Draw(t, "of"),
 		Absent:      listOf(rapid.String()).Draw(t, "absent"),
-		Revocations: listOf(rapid.Make[NodeTerm]()).Draw(t, "revocations"),
+		Revocations: listOf(rapid.Make[NodeEpoch]()).Draw(t, "revocations"),
 	}
 }
 
@@ -38,8 +38,8 @@ func drawAnswer(t *rapid.T) Answer {
 		Stamp:       rapid.Make[Stamp]().Draw(t, "stamp"),
 		Reaches:     rapid.Bool().Draw(t, "reaches"),
 		Slots:       drawSlots(t),
-		Revocations: listOf(rapid.Make[NodeTerm]()).Draw(t, "revocations"),
-		Rivals:      listOf(rapid.Make[NodeTerm]()).Draw(t, "rivals"),
+		Revocations: listOf(rapid.Make[NodeEpoch]()).Draw(t, "revocations"),
+		Contenders:  listOf(rapid.Make[NodeEpoch]()).Draw(t, "contenders"),
 		Processes:   listOf(rapid.Make[Process]()).Draw(t, "processes"),
 		Handovers:   rapid.Uint64().Draw(t, "handovers"),
 	}
@@ -95,13 +95,13 @@ func TestDecodersCheckRanges(t *testing.T) {
 
 // FuzzDecode requires that no input panics, and that what is accepted can be passed on unchanged.
 func FuzzDecode(f *testing.F) {
-	stamp, terms := Stamp{Start: 1 << 60, Term: 300, Revoked: 2}, []NodeTerm{{"A", 1}, {"B", 300}}
+	stamp, epochs := Stamp{Start: 1 << 60, Epoch: 300, Revoked: 2}, []NodeEpoch{{"A", 1}, {"B", 300}}
 	f.Add(Message{Kind: KindRequest, Stamp: stamp, Slots: Slots{0, ring.Slots - 1}, Since: -1}.Encode())
-	f.Add(Message{Kind: KindWitness, Stamp: stamp, Subject: "A"}.Encode())
-	f.Add(Message{Kind: KindBarrier, Stamp: stamp, Absent: []string{"A"}, Revocations: terms}.Encode())
+	f.Add(Message{Kind: KindProber, Stamp: stamp, Subject: "A"}.Encode())
+	f.Add(Message{Kind: KindBarrier, Stamp: stamp, Absent: []string{"A"}, Revocations: epochs}.Encode())
 	f.Add(Message{Kind: KindConfirm, Stamp: stamp, Slots: Slots{7}, Of: 299}.Encode())
-	f.Add(Answer{OK: true, Stamp: stamp, Handovers: 5, Rivals: terms}.Encode())
-	f.Add(Answer{OK: true, Stamp: stamp, Slots: Slots{7, 8}, Revocations: terms, Processes: []Process{{terms[0], 1 << 60}}}.Encode())
+	f.Add(Answer{OK: true, Stamp: stamp, Handovers: 5, Contenders: epochs}.Encode())
+	f.Add(Answer{OK: true, Stamp: stamp, Slots: Slots{7, 8}, Revocations: epochs, Processes: []Process{{epochs[0], 1 << 60}}}.Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if m, ok := DecodeMessage(b); ok {
 			checkRoundTrip(t, m, DecodeMessage)

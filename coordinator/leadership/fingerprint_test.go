@@ -64,13 +64,13 @@ func (s *snapshots) step(before *snapshot, e Event) transition {
 // clone returns a machine that shares only immutable values with m. The transcripts check that.
 func (m *Machine) clone() *Machine {
 	c := *m
-	c.rivals.outsiders = maps.Clone(m.rivals.outsiders)
-	c.rivals.granted = maps.Clone(m.rivals.granted)
-	c.takeovers.fenced = maps.Clone(m.takeovers.fenced)
-	c.takeovers.covered = maps.Clone(m.takeovers.covered)
-	if running := m.takeovers.running; running != nil {
-		c.takeovers.running = new(*running)
-		c.takeovers.running.absent = slices.Clone(running.absent)
+	c.contenders.outsiders = maps.Clone(m.contenders.outsiders)
+	c.contenders.granted = maps.Clone(m.contenders.granted)
+	c.failovers.fenced = maps.Clone(m.failovers.fenced)
+	c.failovers.covered = maps.Clone(m.failovers.covered)
+	if running := m.failovers.running; running != nil {
+		c.failovers.running = new(*running)
+		c.failovers.running.absent = slices.Clone(running.absent)
 	}
 	c.requests, c.rounds = nil, nil
 	for _, r := range m.requests {

@@ -22,12 +22,12 @@ func (m *Machine) findRequest(id ID) *request {
 
 func (m *Machine) reply(r *request, a Answer) {
 	m.requests = slices.DeleteFunc(m.requests, func(other *request) bool { return other == r })
-	a.Stamp = m.terms.StampFor(r.From)
+	a.Stamp = m.epochs.StampFor(r.From)
 	switch r.Kind {
 	case KindBarrier:
-		a.Revocations, a.Processes = m.terms.allRevoked(), m.terms.processes()
+		a.Revocations, a.Processes = m.epochs.allRevoked(), m.epochs.processes()
 	case KindRequest, KindConfirm:
-		a.Rivals = m.rivals.withTerms(r.Slots)
+		a.Contenders = m.contenders.withEpochs(r.Slots)
 	}
 	m.emit(Reply{r.ID, a})
 }
@@ -37,7 +37,7 @@ func (m *Machine) drainRequests() {
 	for _, r := range slices.Clone(m.requests) {
 		switch {
 		case r.Kind != KindRequest && r.Kind != KindRecall:
-		case m.terms.IsRevoked(r.From, r.Term): // the reply's Stamp ends that term
+		case m.epochs.IsRevoked(r.From, r.Epoch): // the reply's Stamp ends that epoch
 			m.reply(r, Answer{})
 		case !r.draining && !m.hasOlderClaim(r):
 			r.draining = true
@@ -68,7 +68,7 @@ type Drained struct {
 
 func (e Drained) apply(m *Machine) {
 	if e.Committed {
-		m.takeovers.handovers++
+		m.failovers.handovers++
 	}
 	r := m.findRequest(e.ID)
 	if r == nil {
@@ -78,10 +78,10 @@ func (e Drained) apply(m *Machine) {
 		own.void = own.void || own.isClaim() && own.Slots.overlaps(r.Slots)
 	}
 	if r.Kind == KindRequest {
-		m.rivals.addOutsider(r.From, r.Slots)
-		m.noteGrant(r.From, r.Term)
+		m.contenders.addOutsider(r.From, r.Slots)
+		m.noteGrant(r.From, r.Epoch)
 	}
-	m.reply(r, Answer{OK: true, Handovers: m.takeovers.handovers})
+	m.reply(r, Answer{OK: true, Handovers: m.failovers.handovers})
 }
 
 // Expired says that a request for slots has waited long enough. It is refused: where nodes disagree on the leaders, two

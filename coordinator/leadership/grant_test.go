@@ -25,18 +25,18 @@ func TestRequestGetsOneReply(t *testing.T) {
 	}
 }
 
-// A Confirm has slots too, and its age of 0 is the oldest. It may wait for a silent rival, and other rivals must not wait for that.
+// A Confirm has slots too, and its age of 0 is the oldest. It may wait for a silent contender, and other contenders must not wait for that.
 func TestConfirmHoldsUpNoRequest(t *testing.T) {
 	t.Parallel()
 	s := newSolo(t, threeNodes[0])
-	s.Step(Confirm{ID: 1, Slots: Slots{0}, Term: 1})
+	s.Step(Confirm{ID: 1, Slots: Slots{0}, Epoch: 1})
 	theAction[Drain](s, s.receive("B", requestOf(0)))
 }
 
 // A claim may have thousands of slots, and its answers must not grow with them.
-func TestGrantNamesEachRivalOnce(t *testing.T) {
+func TestGrantNamesEachContenderOnce(t *testing.T) {
 	t.Parallel()
 	s := newSolo(t, threeNodes[0])
 	s.receive("B", requestOf(0, 1))
-	s.require("rivals", theAction[Reply](s, s.Step(Drained{ID: requestID})).Rivals, []NodeTerm{{"A", 0}, {"B", 1}, {"C", 0}})
+	s.require("contenders", theAction[Reply](s, s.Step(Drained{ID: requestID})).Contenders, []NodeEpoch{{"A", 0}, {"B", 1}, {"C", 0}})
 }

@@ -6,11 +6,11 @@ import (
 )
 
 // This file is rules 10 to 12: the lease with which a slot's first owner reads no quorum. It has no length. It ends with
-// a message, or with its holder's term.
+// a message, or with its holder's epoch.
 
-// leases is the part of [Terms] about the promises that this node has got, and has made.
+// leases is the part of [Epochs] about the promises that this node has got, and has made.
 type leases struct {
-	epoch    uint64             // grows whenever the promises that it has got end
+	revision uint64             // grows whenever the promises that it has got end
 	held     []string           // the nodes that have made them
 	former   []string           // may have owned some of its slots, and may not know yet that they no longer do
 	promises map[string]promise // that it has made, by holder
@@ -23,14 +23,14 @@ const (
 	noPromise promise = iota
 	made              // for the slots of which the holder is the first owner
 	presumed          // it may have been made by an earlier process, or for another ring, and so for any slot
-	revoked           // the holder's term is, but the holder may not know
+	revoked           // the holder's epoch is, but the holder may not know
 )
 
-// LeaseEpoch changes whenever this node's lease ends. It is never 0.
-func (t Terms) LeaseEpoch() uint64 { return t.leases.epoch + 1 }
+// LeaseRevision changes whenever this node's lease ends. It is never 0.
+func (t Epochs) LeaseRevision() uint64 { return t.leases.revision + 1 }
 
 // MissingPromises returns the nodes whose promises this one lacks for a lease on a slot with some owners.
-func (t Terms) MissingPromises(owners []string) []string {
+func (t Epochs) MissingPromises(owners []string) []string {
 	needed := slices.Compact(slices.Sorted(slices.Values(slices.Concat(owners, t.leases.former))))
 	return slices.DeleteFunc(needed, func(node string) bool {
 		return node == t.self || slices.Contains(t.leases.held, node)
@@ -38,7 +38,7 @@ func (t Terms) MissingPromises(owners []string) []string {
 }
 
 // HasPromises reports whether none is missing.
-func (t Terms) HasPromises(owners []string) bool { return len(t.MissingPromises(owners)) == 0 }
+func (t Epochs) HasPromises(owners []string) bool { return len(t.MissingPromises(owners)) == 0 }
 
 // Obligation is what a node has to do before it acknowledges a write that a holder may lack.
 type Obligation uint8
@@ -51,7 +51,7 @@ const (
 )
 
 // ObligationTo returns what this node owes to an owner of a slot.
-func (t Terms) ObligationTo(owner string, isFirst bool) Obligation {
+func (t Epochs) ObligationTo(owner string, isFirst bool) Obligation {
 	switch p := t.leases.promises[owner]; {
 	case p == presumed, p == made && isFirst:
 		return MustRelease
@@ -68,14 +68,14 @@ type RequestLease struct {
 }
 
 func (e RequestLease) apply(m *Machine) {
-	m.ask(m.newRound(e.ID, Message{Kind: KindLease, Ring: m.rivals.ring.ID()}), e.Node)
+	m.ask(m.newRound(e.ID, Message{Kind: KindLease, Ring: m.contenders.ring.ID()}), e.Node)
 }
 
 // servePromise refuses while a release is under way, whose end would take the new promise for the old one.
 func (m *Machine) servePromise(r *request) {
 	isReleasing := slices.ContainsFunc(m.rounds, func(own *round) bool { return own.holder == r.From })
-	ring := m.rivals.ring
-	ok := ring != nil && ring.ID() == r.Ring && !isReleasing && !m.terms.IsAbsent(r.From) && !m.terms.IsRevoked(r.From, r.Term)
+	ring := m.contenders.ring
+	ok := ring != nil && ring.ID() == r.Ring && !isReleasing && !m.epochs.IsAbsent(r.From) && !m.epochs.IsRevoked(r.From, r.Epoch)
 	if ok {
 		m.changePromises(func(all map[string]promise) { all[r.From] = made })
 	}
@@ -83,15 +83,15 @@ func (m *Machine) servePromise(r *request) {
 }
 
 func (m *Machine) takePromise(r *round, from string) {
-	if l := &m.terms.leases; !r.void {
-		l.held, l.former, m.termsChanged = append(without(l.held, from), from), without(l.former, from), true
+	if l := &m.epochs.leases; !r.void {
+		l.held, l.former, m.epochsChanged = append(without(l.held, from), from), without(l.former, from), true
 		slices.Sort(l.held)
 	}
 }
 
 // endLeaseOn ends the lease if it may cover one of some slots.
 func (m *Machine) endLeaseOn(slots Slots) {
-	if slices.ContainsFunc(slots, func(slot uint16) bool { return slices.Index(m.rivals.owners(slot), m.self) == 0 }) {
+	if slices.ContainsFunc(slots, func(slot uint16) bool { return slices.Index(m.contenders.owners(slot), m.self) == 0 }) {
 		m.endLease()
 	}
 }
@@ -101,15 +101,15 @@ func (m *Machine) endLease() {
 	for _, r := range m.rounds {
 		r.void = r.void || r.Kind == KindLease
 	}
-	if l := &m.terms.leases; len(l.held) > 0 {
-		l.epoch, l.held, m.termsChanged = l.epoch+1, nil, true
+	if l := &m.epochs.leases; len(l.held) > 0 {
+		l.revision, l.held, m.epochsChanged = l.revision+1, nil, true
 	}
 }
 
 // release is the state of a round that ends a promise.
 type release struct {
-	holder string
-	epoch  uint64 // of the revocations that its barrier names
+	holder   string
+	revision uint64 // of the revocations that its barrier names
 }
 
 // Release tells a holder that this node's promise has ended. It leads to a [Finish].
@@ -124,18 +124,18 @@ func (e Release) apply(m *Machine) {
 	m.ask(r, e.Holder)
 }
 
-// RevokeHolder ends a promise without the holder: all other members revoke its terms. That needs no witness, because nobody
+// RevokeHolder ends a promise without the holder: all other members revoke its epochs. That needs no prober, because nobody
 // leads in the holder's place for it. It leads to a [Finish].
 type RevokeHolder Release
 
 func (e RevokeHolder) apply(m *Machine) {
 	m.revokeSilent(e.Holder)
-	r := m.newRound(e.ID, Message{Kind: KindBarrier, Absent: []string{e.Holder}, Revocations: m.terms.allRevoked()})
-	r.release, r.asked = release{e.Holder, m.terms.Epoch}, []string{e.Holder}
-	m.ask(r, append([]string{m.self}, m.rivals.members()...)...)
+	r := m.newRound(e.ID, Message{Kind: KindBarrier, Absent: []string{e.Holder}, Revocations: m.epochs.allRevoked()})
+	r.release, r.asked = release{e.Holder, m.epochs.Revision}, []string{e.Holder}
+	m.ask(r, append([]string{m.self}, m.contenders.members()...)...)
 }
 
-// endRelease fails a barrier if some member has known a later term. It also does if one was skipped, unless the holder
+// endRelease fails a barrier if some member has known a later epoch. It also does if one was skipped, unless the holder
 // is absent too, which makes two faults.
 func (m *Machine) endRelease(r *round, result Result) {
 	m.revokeEnded(r.heard)
@@ -143,7 +143,7 @@ func (m *Machine) endRelease(r *round, result Result) {
 	case result != OK:
 	case r.Kind == KindRelease && len(r.skipped) == 0:
 		m.changePromises(func(all map[string]promise) { delete(all, r.holder) })
-	case r.Kind == KindBarrier && r.epoch == m.terms.Epoch && (len(r.skipped) == 0 || m.terms.IsAbsent(r.holder)):
+	case r.Kind == KindBarrier && r.revision == m.epochs.Revision && (len(r.skipped) == 0 || m.epochs.IsAbsent(r.holder)):
 		m.changePromises(func(all map[string]promise) { all[r.holder] = revoked })
 	default:
 		result = Retry
@@ -153,9 +153,9 @@ func (m *Machine) endRelease(r *round, result Result) {
 
 func (m *Machine) changePromises(change func(map[string]promise)) {
 	all := map[string]promise{}
-	maps.Copy(all, m.terms.leases.promises)
+	maps.Copy(all, m.epochs.leases.promises)
 	change(all)
-	m.terms.leases.promises, m.termsChanged = all, true
+	m.epochs.leases.promises, m.epochsChanged = all, true
 }
 
 // presumePromises follows each new ring, and the first of a process. A holder that has not heard of the ring has not
@@ -171,6 +171,6 @@ func (m *Machine) presumePromises(members []string) {
 
 // addFormerOwners notes the nodes that a new ring has taken slots from, and forgets those that have left.
 func (m *Machine) addFormerOwners(nodes []string) {
-	former := slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.terms.leases.former, nodes))))
-	m.terms.leases.former, m.termsChanged = slices.DeleteFunc(former, m.rivals.hasLeft), true
+	former := slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.epochs.leases.former, nodes))))
+	m.epochs.leases.former, m.epochsChanged = slices.DeleteFunc(former, m.contenders.hasLeft), true
 }

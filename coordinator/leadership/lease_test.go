@@ -10,10 +10,10 @@ func (s solo) askForPromise(holder string, r testRing) bool {
 // requireObligations requires what a write owes to a node as its slot's first owner, and as another.
 func (s solo) requireObligations(when, node string, asFirst, asOther Obligation) {
 	s.t.Helper()
-	s.require(when, []Obligation{s.Terms().ObligationTo(node, true), s.Terms().ObligationTo(node, false)}, []Obligation{asFirst, asOther})
+	s.require(when, []Obligation{s.Epochs().ObligationTo(node, true), s.Epochs().ObligationTo(node, false)}, []Obligation{asFirst, asOther})
 }
 
-// An obligation that is missing hides a write. One too many has a write wait, or makes a rival's update uncertain.
+// An obligation that is missing hides a write. One too many has a write wait, or makes a contender's update uncertain.
 func TestObligations(t *testing.T) {
 	t.Parallel()
 	s := newSolo(t, ringOf("ABC", "BC"))
@@ -41,7 +41,7 @@ func TestNoPromiseWithoutRing(t *testing.T) {
 	s.require("promised", s.askForPromise("B", threeNodes[0]), false)
 }
 
-// No release is sent to an absent holder, so the next write would have to revoke its term.
+// No release is sent to an absent holder, so the next write would have to revoke its epoch.
 func TestNoPromiseToAbsentNode(t *testing.T) {
 	t.Parallel()
 	s := newSolo(t, threeNodes[0])
@@ -49,11 +49,11 @@ func TestNoPromiseToAbsentNode(t *testing.T) {
 	s.require("promised", s.askForPromise("B", threeNodes[0]), false)
 }
 
-// Package quorum backs off while the epoch changes. Releases of presumed promises must not delay a first lease.
-func TestLeaseEpochChangesOnlyWithALease(t *testing.T) {
+// Package quorum backs off while the revision changes. Releases of presumed promises must not delay a first lease.
+func TestLeaseRevisionChangesOnlyWithALease(t *testing.T) {
 	t.Parallel()
 	s := newSolo(t, threeNodes[0])
-	before := s.Terms().LeaseEpoch()
+	before := s.Epochs().LeaseRevision()
 	s.receive("B", Message{Kind: KindRelease})
-	s.require("epoch", s.Terms().LeaseEpoch(), before)
+	s.require("revision", s.Epochs().LeaseRevision(), before)
 }

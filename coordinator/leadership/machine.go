@@ -2,26 +2,26 @@ package leadership
 
 // Machine is one node's part of the protocol. It is not safe for concurrent use.
 type Machine struct {
-	self      string
-	terms     Terms
-	rivals    rivals
-	takeovers takeovers
-	requests  []*request // of other nodes, in the order of their arrival
-	rounds    []*round   // that wait for answers, or for a takeover
-	lastRound RoundID
+	self       string
+	epochs     Epochs
+	contenders contenders
+	failovers  failovers
+	requests   []*request // of other nodes, in the order of their arrival
+	rounds     []*round   // that wait for answers, or for a failover
+	lastRound  RoundID
 
 	// The result of the current step.
-	resigned, termsChanged bool
-	actions                []Action
+	resigned, epochsChanged bool
+	actions                 []Action
 }
 
 // New returns the machine of a process that has just started. start is not 0, and differs from that of the node's
 // earlier processes.
 func New(self string, start uint64) *Machine {
-	m := &Machine{self: self, terms: newTerms(self, start)}
-	m.rivals = rivals{outsiders: map[string]outsider{}, granted: map[string]Term{}}
-	m.takeovers = takeovers{fenced: map[string]bool{}, covered: map[string]handover{}, needsRecovery: true}
-	m.requireTakeover() // rule 9
+	m := &Machine{self: self, epochs: newEpochs(self, start)}
+	m.contenders = contenders{outsiders: map[string]outsider{}, granted: map[string]Epoch{}}
+	m.failovers = failovers{fenced: map[string]bool{}, covered: map[string]handover{}, needsRecovery: true}
+	m.requireFailover() // rule 9
 	return m
 }
 
@@ -34,16 +34,16 @@ func (m *Machine) Step(e Event) []Action {
 	if m.resigned {
 		first = append(first, CloseAll{})
 	}
-	if m.termsChanged {
-		first = append(first, Publish{m.terms})
+	if m.epochsChanged {
+		first = append(first, Publish{m.epochs})
 	}
 	actions := append(first, m.actions...)
-	m.resigned, m.termsChanged, m.actions = false, false, nil
+	m.resigned, m.epochsChanged, m.actions = false, false, nil
 	return actions
 }
 
-// Terms returns what the machine has last published.
-func (m *Machine) Terms() Terms { return m.terms }
+// Epochs returns what the machine has last published.
+func (m *Machine) Epochs() Epochs { return m.epochs }
 
 func (m *Machine) emit(a Action) { m.actions = append(m.actions, a) }
 
@@ -67,7 +67,7 @@ func (e Received) apply(m *Machine) {
 	switch e.Kind {
 	case KindRequest, KindRecall:
 		m.setAbsent(e.From, false) // it has returned, so this node requests its own slots anew
-	case KindWitness:
+	case KindProber:
 		m.emit(Probe{e.ID, e.Subject})
 	case KindBarrier:
 		m.serveBarrier(r)

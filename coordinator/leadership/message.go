@@ -7,17 +7,17 @@ type Kind uint8
 const (
 	KindRequest Kind = iota // grant the Slots
 	KindRecall              // give up the Slots
-	KindWitness             // call the Subject
-	KindBarrier             // revoke terms, and finish the commits under way
+	KindProber              // call the Subject
+	KindBarrier             // revoke epochs, and finish the commits under way
 	KindRecover             // recover the commit records
-	KindConfirm             // name the Slots that were updated since the sender's term Of was revoked
+	KindConfirm             // name the Slots that were updated since the sender's epoch Of was revoked
 	KindLease               // promise to tell the sender of writes around it
 	KindRelease             // give up that promise
 	numKinds
 )
 
 func (k Kind) String() string {
-	return [...]string{"Request", "Recall", "Witness", "Barrier", "Recover", "Confirm", "Lease", "Release"}[k]
+	return [...]string{"Request", "Recall", "Prober", "Barrier", "Recover", "Confirm", "Lease", "Release"}[k]
 }
 
 // Message is a request to another Machine.
@@ -27,24 +27,24 @@ type Message struct {
 	Slots   Slots
 	Since   int64 // as in [Acquire]
 	Subject string
-	Of      Term
+	Of      Epoch
 	Ring    uint64 // of a lease: the [Ring.ID] of the sender
 
 	// Of a barrier.
 	Absent      []string
-	Revocations []NodeTerm
+	Revocations []NodeEpoch
 }
 
 // Answer is the reply to a Message.
 type Answer struct {
 	OK bool // else the node is busy
 	Stamp
-	Reaches bool       // the witness has an answer from the Subject
-	Slots   Slots      // that are unfinished, or were updated
-	Rivals  []NodeTerm // of the Message's slots, each with the last term in which it was granted any
+	Reaches    bool        // the prober has an answer from the Subject
+	Slots      Slots       // that are unfinished, or were updated
+	Contenders []NodeEpoch // of the Message's slots, each with the last epoch in which it was granted any
 
 	// Of a barrier.
-	Revocations []NodeTerm
+	Revocations []NodeEpoch
 	Processes   []Process
 
 	// Of a grant.

@@ -120,7 +120,7 @@ func (w *world) checkEnd() error {
 		}
 	}
 	for n := range w.all.all {
-		if m := w.nodes[n].machine; len(m.rounds) > 0 || len(m.requests) > 0 || m.takeovers.running != nil {
+		if m := w.nodes[n].machine; len(m.rounds) > 0 || len(m.requests) > 0 || m.failovers.running != nil {
 			return fmt.Errorf("%v still waits, with %d rounds and %d requests", n, len(m.rounds), len(m.requests))
 		}
 	}

@@ -13,14 +13,14 @@ type round struct {
 
 	asked   []string
 	waiting []string  // have not answered
-	failed  []string  // of those, the ones on which the witnesses have yet to report
+	failed  []string  // of those, the ones on which the probers have yet to report
 	skipped []string  // are absent
 	named   Slots     // by any answer
 	heard   []Process // likewise
 
 	claim   // of KindRequest and KindRecall; only void is also of KindLease
 	release // of KindRelease, and of the barrier that replaces one
-	inquiry // of KindWitness
+	inquiry // of KindProber
 }
 
 func (m *Machine) newRound(caller ID, msg Message) *round {
@@ -56,7 +56,7 @@ func (m *Machine) ask(r *round, nodes ...string) {
 			continue
 		}
 		r.asked = append(r.asked, node)
-		if m.terms.IsAbsent(node) && r.Kind != KindWitness {
+		if m.epochs.IsAbsent(node) && r.Kind != KindProber {
 			r.skipped = append(r.skipped, node)
 			continue
 		}
@@ -67,7 +67,7 @@ func (m *Machine) ask(r *round, nodes ...string) {
 }
 
 func (m *Machine) send(id RoundID, to string, msg Message) {
-	msg.Stamp = m.terms.StampFor(to)
+	msg.Stamp = m.epochs.StampFor(to)
 	m.emit(Send{id, to, msg})
 }
 
@@ -87,7 +87,7 @@ func (e Answered) apply(m *Machine) {
 	}
 	r.stopWaitingFor(e.From)
 	switch {
-	case r.Kind == KindWitness:
+	case r.Kind == KindProber:
 		m.takeTestimony(r, e.From, e.Answer)
 		return
 	case !e.OK:
@@ -99,7 +99,7 @@ func (e Answered) apply(m *Machine) {
 		m.takePromise(r, e.From)
 	}
 	r.named, r.heard = SlotsOf(r.named, e.Slots), append(r.heard, e.Processes...)
-	m.ask(r, m.learnRivals(e.Rivals)...)
+	m.ask(r, m.learnContenders(e.Contenders)...)
 }
 
 func (r *round) stopWaitingFor(node string) {
@@ -114,7 +114,7 @@ func (m *Machine) endIfAnswered(r *round) {
 
 func (m *Machine) endRound(r *round, result Result) {
 	if r.isClaim() && result == OK {
-		m.claimGranted(r) // the claim lasts until its takeover is over
+		m.claimGranted(r) // the claim lasts until its failover is over
 		return
 	}
 	m.removeRound(r)
@@ -125,10 +125,10 @@ func (m *Machine) endRound(r *round, result Result) {
 	switch r.Kind {
 	case KindRequest, KindLease:
 		m.emit(Finish{ID: r.caller, Result: result})
-	case KindWitness:
+	case KindProber:
 		m.endInquiry(r)
 	case KindBarrier, KindRecover:
-		m.continueTakeover(r, result)
+		m.continueFailover(r, result)
 	case KindConfirm:
 		m.endConfirm(r, result)
 	}

@@ -236,9 +236,9 @@ var boundedCases = []modelCase{
 		floors: verdicts{usedLease: 1, sawPut: 1},
 	},
 	{
-		name: "unheard_term", level: medium, deviations: 2,
+		name: "unheard_epoch", level: medium, deviations: 2,
 		scenario: newScenario(fourNodes, failing("D"), commit(withRecord, "D", "A"), at("B")).with(healing).
-			after(newTerm("D"), begun(1), committing(1)),
+			after(newEpoch("D"), begun(1), committing(1)),
 		floors: verdicts{bothDecided: 90, refusedRecord: 400},
 	},
 	{
@@ -262,7 +262,7 @@ var boundedCases = []modelCase{
 	{
 		name: "coordinator_restarts", level: medium, deviations: 3,
 		scenario: newScenario(threeNodes, failing("C"), commit(withRecord, "C", "A"), at("B")).with(restarting).
-			after(newTerm("C"), begun(1), committing(1)),
+			after(newEpoch("C"), begun(1), committing(1)),
 		floors: verdicts{bothDecided: 400, restarted: 1000, refusedRecord: 1000},
 	},
 	{
@@ -417,5 +417,5 @@ func (s scenario) after(moves ...move) scenario {
 func begun(id updateID) move      { return move{do: (*world).start, update: id} }
 func committing(id updateID) move { return move{do: (*world).checkLock, update: id} }
 func unlocked(id updateID) move   { return move{do: (*world).commitAtLeader, update: id} }
-func newTerm(node string) move    { return move{do: (*world).endTerm, node: idOf(node)} }
+func newEpoch(node string) move   { return move{do: (*world).endEpoch, node: idOf(node)} }
 func newRing(node string) move    { return move{do: (*world).learnRing, node: idOf(node)} }

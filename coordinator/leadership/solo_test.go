@@ -6,7 +6,7 @@ import (
 )
 
 // This file runs one machine, whose peers the test plays. That shows what no world does: peers that are busy,
-// and the parts of a message or of the Terms that only cost time or memory.
+// and the parts of a message or of the Epochs that only cost time or memory.
 
 // solo is the machine of A.
 type solo struct {
@@ -14,7 +14,7 @@ type solo struct {
 	t *testing.T
 }
 
-// newSolo returns a machine that has run its first takeover, and has heard of the first term of each member.
+// newSolo returns a machine that has run its first failover, and has heard of the first epoch of each member.
 func newSolo(t *testing.T, r testRing) solo {
 	s := solo{New("A", 1), t}
 	s.Step(RingChanged{r})
@@ -22,8 +22,8 @@ func newSolo(t *testing.T, r testRing) solo {
 	return s
 }
 
-// firstStamp is that of a node's first process, in its first term.
-var firstStamp = Stamp{Start: 1, Term: 1}
+// firstStamp is that of a node's first process, in its first epoch.
+var firstStamp = Stamp{Start: 1, Epoch: 1}
 
 func agree(Send) Answer { return Answer{OK: true, Stamp: firstStamp} }
 

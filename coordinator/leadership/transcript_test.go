@@ -25,16 +25,16 @@ import (
 //	cut links=(AB,AC), partition sides=(AB,CD)    has links fail
 //	heal [lose]                                   ends the fault, and may lose the messages that it has held up
 //	restart node=A                                replaces a node's process
-//	end-term node=A                               has a node end its term
-//	drop node=A term=1                            has a node drop a write of some term
-//	revoke node=B peer=A term=1                   has a node revoke a peer's term, as when it settles a request
-//	depose node=B peer=A                          has a node revoke the terms of a peer at all members
-//	suspect node=A peer=B                         has a node ask its witnesses
+//	end-epoch node=A                               has a node end its epoch
+//	drop node=A epoch=1                            has a node drop a write of some epoch
+//	revoke node=B peer=A epoch=1                   has a node revoke a peer's epoch, as when it settles a request
+//	depose node=B peer=A                          has a node revoke the epochs of a peer at all members
+//	suspect node=A peer=B                         has a node ask its probers
 //	connect node=A peer=B                         gives a node a new connection
 //	ring members=ABC owners=ABC nodes=AB          has some nodes learn a ring
 //	recall node=A                                 fires a node's timer for outsiders
 //	record of=1 at=A                              delivers a commit record that is late
-//	status                                        shows each node's term and slots
+//	status                                        shows each node's epoch and slots
 //
 // A command with the argument "quiet" prints nothing. No transcript may end in a conflict, except beside a partition.
 func TestTranscripts(t *testing.T) {
@@ -123,12 +123,12 @@ func (s *transcript) dispatch(args arguments) {
 	case "restart":
 		s.left.restarts++
 		s.play(move{do: (*world).restart, node: args.node("node")})
-	case "end-term":
-		s.play(move{do: (*world).endTerm, node: args.node("node")})
+	case "end-epoch":
+		s.play(move{do: (*world).endEpoch, node: args.node("node")})
 	case "drop":
-		s.step(args.node("node"), Drop{Term(args.number("term"))})
+		s.step(args.node("node"), Drop{Epoch(args.number("epoch"))})
 	case "revoke":
-		s.step(args.node("node"), Revoke{NodeTerm{args.text("peer"), Term(args.number("term"))}})
+		s.step(args.node("node"), Revoke{NodeEpoch{args.text("peer"), Epoch(args.number("epoch"))}})
 	case "depose":
 		s.step(args.node("node"), Depose{ID: leaseID, Node: args.text("peer")})
 		s.runLocalWork()
@@ -175,7 +175,7 @@ func (s *transcript) begin(p plan) {
 }
 
 func (s *transcript) compare(n nodeID) {
-	if !s.terms(n).HasPromises(s.ringAt(n).Owners(0)) {
+	if !s.epochs(n).HasPromises(s.ringAt(n).Owners(0)) {
 		s.say("%v gets no lease without the promise of %s", n, strings.Join(s.missingPromises(n), " and "))
 		return
 	}
@@ -245,7 +245,7 @@ func (s *transcript) changeRing(r testRing, nodes nodeSet) {
 
 func (s *transcript) sayStatus() {
 	for n := range s.all.all {
-		s.say("%v is in term %d, and leads %s", n, s.terms(n).Own, describeSlots(slices.Collect(s.nodes[n].open.all)))
+		s.say("%v is in epoch %d, and leads %s", n, s.epochs(n).Own, describeSlots(slices.Collect(s.nodes[n].open.all)))
 	}
 }
 

@@ -42,7 +42,7 @@ func (s *search) checkStep(p position, checksLiveness bool) error {
 	return nil
 }
 
-// speeds are the weights of moves. With equal ones, hardly any message or update would be held up for a whole takeover.
+// speeds are the weights of moves. With equal ones, hardly any message or update would be held up for a whole failover.
 type speeds struct {
 	links   [maxNodes][maxNodes]float64
 	updates [maxUpdates + 1]float64

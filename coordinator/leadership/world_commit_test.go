@@ -7,7 +7,7 @@ import "slices"
 // transaction is what an update in two phases has beyond one in one phase.
 type transaction struct {
 	start       uint64 // of the coordinator's process
-	leaderTerm  Term
+	leaderEpoch Epoch
 	locked      bool    // the leader holds its lock
 	mustRenew   bool    // its coordinator has passed a barrier
 	lacksLeader bool    // its coordinator has given up on the leader's copy
@@ -75,14 +75,14 @@ func (w *world) lock(id updateID) {
 	u, p := w.update(id)
 	u.locked, u.start = true, w.nodes[p.coordinator].start
 	w.say("%v locks slot %d for update %d", p.leader, p.slot, id)
-	w.hear(p.leader, p.coordinator, w.terms(p.coordinator).StampFor(p.leader.String()))
+	w.hear(p.leader, p.coordinator, w.epochs(p.coordinator).StampFor(p.leader.String()))
 }
 
 // prepare is the leader's answer to a lock request.
 func (w *world) prepare(id updateID) {
 	u, p := w.update(id)
-	u.leaderTerm = w.terms(p.leader).Own
-	w.hear(p.coordinator, p.leader, w.terms(p.leader).StampFor(p.coordinator.String()))
+	u.leaderEpoch = w.epochs(p.leader).Own
+	w.hear(p.coordinator, p.leader, w.epochs(p.leader).StampFor(p.coordinator.String()))
 }
 
 // passBarrier has a node's transactions renew their locks before they commit.
@@ -97,15 +97,15 @@ func (w *world) passBarrier(n nodeID) {
 // checkLock begins the commit, by rule 7.
 func (w *world) checkLock(m move) {
 	u, p := w.update(m.update)
-	terms := w.terms(p.coordinator)
-	isLost := (u.mustRenew || u.term != terms.Own) && !u.locked
-	if isLost || terms.IsRevoked(p.coordinator.String(), u.term) || terms.IsRevoked(p.leader.String(), u.leaderTerm) {
+	epochs := w.epochs(p.coordinator)
+	isLost := (u.mustRenew || u.epoch != epochs.Own) && !u.locked
+	if isLost || epochs.IsRevoked(p.coordinator.String(), u.epoch) || epochs.IsRevoked(p.leader.String(), u.leaderEpoch) {
 		w.say("update %d runs again: %v cannot trust its lock", m.update, p.coordinator)
 		w.retry(m.update)
 		return
 	}
 	w.say("%v begins to commit update %d", p.coordinator, m.update)
-	u.stage, u.mustRenew, u.leaderTerm = copying, false, 0
+	u.stage, u.mustRenew, u.leaderEpoch = copying, false, 0
 	if p.protocol == withRecord {
 		u.stage, u.unasked = recording, w.committers(p.coordinator)&^setOf(p.coordinator)
 	}
@@ -114,8 +114,8 @@ func (w *world) checkLock(m move) {
 // storeRecord is rule 6. One record decides the transaction, because its holder would recover it.
 func (w *world) storeRecord(m move) {
 	u, p := w.update(m.update)
-	w.hear(m.peer, p.coordinator, Stamp{Start: u.start, Term: u.term})
-	if w.terms(m.peer).IsRevoked(p.coordinator.String(), u.term) {
+	w.hear(m.peer, p.coordinator, Stamp{Start: u.start, Epoch: u.epoch})
+	if w.epochs(m.peer).IsRevoked(p.coordinator.String(), u.epoch) {
 		w.refuseRecord(m)
 		return
 	}
@@ -136,7 +136,7 @@ func (w *world) refuseRecord(m move) {
 	if u.stage != recording {
 		return
 	}
-	w.hear(p.coordinator, m.peer, Stamp{Revoked: u.term})
+	w.hear(p.coordinator, m.peer, Stamp{Revoked: u.epoch})
 	if u.unasked == 0 {
 		w.say("update %d runs again: all have refused its record", m.update)
 		w.retry(m.update)
@@ -151,7 +151,7 @@ func (w *world) commitAtLeader(m move) {
 	w.nodes[p.leader].committed |= setOf(p.slot)
 	u.locked, u.entered = false, false
 	u.holders |= setOf(p.leader)
-	if w.terms(p.leader).IsRevoked(p.coordinator.String(), u.term) {
+	if w.epochs(p.leader).IsRevoked(p.coordinator.String(), u.epoch) {
 		u.marked |= setOf(p.leader)
 	}
 	w.judgeQuorum(m.update)

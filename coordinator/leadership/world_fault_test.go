@@ -83,7 +83,7 @@ func (w *world) offerMishaps(o *offers) {
 		if w.left.restarts > 0 && w.fault.node.has(n) {
 			o.add(false, move{do: (*world).restart, node: n})
 		}
-		if w.left.recalls > 0 && len(w.nodes[n].machine.rivals.outsiders) > 0 {
+		if w.left.recalls > 0 && len(w.nodes[n].machine.contenders.outsiders) > 0 {
 			o.add(false, move{do: (*world).recall, node: n})
 		}
 	}
@@ -94,7 +94,7 @@ func (w *world) offerMishaps(o *offers) {
 
 func (w *world) offerAlarms(o *offers) {
 	for n := range w.all.all {
-		o.add(false, move{do: alarm((*world).endTerm), node: n})
+		o.add(false, move{do: alarm((*world).endEpoch), node: n})
 		for peer := range (w.fault.links[n] & w.all).all {
 			o.add(false, move{do: alarm((*world).suspect), node: n, peer: peer})
 			o.add(false, move{do: alarm((*world).reconnect), node: n, peer: peer})
@@ -134,14 +134,14 @@ func (w *world) noticeEjection(m move) {
 	w.step(m.node, PeerResigned{m.peer.String()})
 }
 
-func (w *world) endTerm(m move) {
+func (w *world) endEpoch(m move) {
 	w.say("%v finds that it was silent", m.node)
-	w.step(m.node, EndTerm{})
+	w.step(m.node, EndEpoch{})
 }
 
 func (w *world) suspect(m move) {
 	w.say("%v suspects %v", m.node, m.peer)
-	w.step(m.node, Suspect{m.peer.String(), w.witnesses(m.node, m.peer)})
+	w.step(m.node, Suspect{m.peer.String(), w.probers(m.node, m.peer)})
 }
 
 func (w *world) reconnect(m move) {
@@ -160,7 +160,7 @@ func (w *world) recall(m move) {
 	w.step(m.node, Recall{})
 }
 
-// restart replaces a node's process. Its peers need not notice, and it need not run a takeover before its first claim.
+// restart replaces a node's process. Its peers need not notice, and it need not run a failover before its first claim.
 func (w *world) restart(m move) {
 	w.left.restarts--
 	w.count(restarted)

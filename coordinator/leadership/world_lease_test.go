@@ -17,11 +17,11 @@ func (w *world) mayLease(n nodeID, slot uint16) bool {
 }
 
 func (w *world) hasLease(n nodeID, slot uint16) bool {
-	return w.nodes[n].leasedIn[slot] == w.terms(n).LeaseEpoch()
+	return w.nodes[n].leasedIn[slot] == w.epochs(n).LeaseRevision()
 }
 
 func (w *world) missingPromises(n nodeID) []string {
-	return w.terms(n).MissingPromises(w.ringAt(n).Owners(0))
+	return w.epochs(n).MissingPromises(w.ringAt(n).Owners(0))
 }
 
 // offerLeases has leases only for the first slot.
@@ -62,7 +62,7 @@ func (w *world) compareLeaves(m move) {
 	for owner := range w.ringAt(m.node).ownersOf(0).all {
 		n.copies |= w.nodes[owner].copies & w.updatesOf(0)
 	}
-	n.leasedIn[0] = w.terms(m.node).LeaseEpoch()
+	n.leasedIn[0] = w.epochs(m.node).LeaseRevision()
 }
 
 // takeLease gives a node a lease before anything fails. The others have released what they have only presumed.
@@ -97,15 +97,15 @@ func (w *world) startPut(id updateID) {
 // keepPromises is rule 11. It follows the quorum of a put, and each release.
 func (w *world) keepPromises(id updateID) {
 	u, p := w.update(id)
-	terms := w.terms(p.coordinator)
+	epochs := w.epochs(p.coordinator)
 	for i, owner := range w.ringAt(p.coordinator).Owners(p.slot) {
-		switch obligation := terms.ObligationTo(owner, i == 0); {
+		switch obligation := epochs.ObligationTo(owner, i == 0); {
 		case w.dropped.putsEndLeases:
 		case obligation == MustRelease:
 			u.stage, u.holder = mustRelease, idOf(owner)
 			return
 		case obligation == MustMark && !w.dropped.putsMarkSlots:
-			w.nodes[p.coordinator].updatedIn[p.slot] = terms.Epoch
+			w.nodes[p.coordinator].updatedIn[p.slot] = epochs.Revision
 		}
 	}
 	w.acknowledge(id)

@@ -13,7 +13,7 @@ type call struct {
 	via      nodeSet // the relay, if any
 	stage    callStage
 	job      job
-	epoch    uint64 // of a FindUpdates
+	revision uint64 // of a FindUpdates
 	answer   *Answer
 	print    uint64 // of the answer
 
@@ -156,11 +156,11 @@ func (w *world) timeOut(m move) {
 	c := &w.calls[m.call]
 	c.timedOut = true
 	w.say("%v gets no answer from %v to its %v", c.from, c.to, c.Kind)
-	w.step(c.from, Unanswered{Round: c.Round, From: c.To, Witnesses: w.witnesses(c.from, c.to)})
+	w.step(c.from, Unanswered{Round: c.Round, From: c.To, Probers: w.probers(c.from, c.to)})
 }
 
-// witnesses returns the other members that a node believes to reach.
-func (w *world) witnesses(n, subject nodeID) []string {
+// probers returns the other members that a node believes to reach.
+func (w *world) probers(n, subject nodeID) []string {
 	others := w.ringAt(n).members &^ setOf(n, subject)
 	if w.down {
 		others &^= w.fault.links[n]

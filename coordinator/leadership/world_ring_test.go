@@ -89,7 +89,7 @@ func (r testRing) isQuorum(slot uint16, nodes, absent nodeSet) bool {
 
 func (w *world) ringAt(n nodeID) testRing { return w.rings[w.nodes[n].ring] }
 
-// committers returns the members that, in a node's view, may coordinate a transaction or hold its record. A takeover asks
+// committers returns the members that, in a node's view, may coordinate a transaction or hold its record. A failover asks
 // only the members of one ring. So the model assumes that these are members in all rings in use, and that one that has
 // joined has since learned what is revoked.
 func (w *world) committers(n nodeID) nodeSet {
@@ -107,7 +107,7 @@ func (w *world) knownMembers() nodeSet {
 	return members
 }
 
-// introductionID is the ID of the takeover by which a new member learns what is revoked.
+// introductionID is the ID of the failover by which a new member learns what is revoked.
 const introductionID = maxUpdates + 1
 
 func (w *world) introduce(m move) {

@@ -77,7 +77,7 @@ type state struct {
 	left       mishaps
 	down       bool // the fault is in force
 
-	introducing, introduced nodeSet // the new members that have begun their first takeover, and completed it
+	introducing, introduced nodeSet // the new members that have begun their first failover, and completed it
 }
 
 // node is a machine with its gate and its disk.
@@ -85,11 +85,11 @@ type node struct {
 	machine *snapshot
 	start   uint64
 	ring    int
-	relays  [maxNodes]nodeSet // the witness that relays the messages to each node, if any
+	relays  [maxNodes]nodeSet // the prober that relays the messages to each node, if any
 
 	open, committed slotSet
-	updatedIn       [maxSlots]uint64 // the latest epoch in which an update has begun
-	leasedIn        [maxSlots]uint64 // by [Terms.LeaseEpoch]
+	updatedIn       [maxSlots]uint64 // the latest revision in which an update has begun
+	leasedIn        [maxSlots]uint64 // by [Epochs.LeaseRevision]
 
 	copies, records updateSet // these survive a restart
 }
@@ -138,7 +138,7 @@ func (w *world) boot(n nodeID) {
 	w.step(n, RingChanged{w.ringAt(n)})
 }
 
-// warmUp has each member claim the slots that it owns, and the leader last. So no takeover is due that could hide a missing one.
+// warmUp has each member claim the slots that it owns, and the leader last. So no failover is due that could hide a missing one.
 func (w *world) warmUp(leader nodeID) {
 	members := slices.Collect(w.rings[0].members.all)
 	for _, n := range slices.Concat(members, members, []nodeID{leader}) {
@@ -220,11 +220,11 @@ func (w *world) play(m move) {
 	w.runLocalWork()
 }
 
-func (w *world) terms(n nodeID) Terms { return w.nodes[n].machine.Terms() }
+func (w *world) epochs(n nodeID) Epochs { return w.nodes[n].machine.Epochs() }
 
 // absentAt returns the peers that a node skips.
 func (w *world) absentAt(n nodeID) (absent nodeSet) {
-	for _, name := range w.terms(n).Absent {
+	for _, name := range w.epochs(n).Absent {
 		absent |= setOf(idOf(name))
 	}
 	return absent
@@ -263,7 +263,7 @@ func (w *world) perform(n nodeID, action Action) {
 		w.servedCall(n, a.ID).job = recovering
 	case FindUpdates:
 		c := w.servedCall(n, a.ID)
-		c.job, c.epoch = findingUpdates, a.Epoch
+		c.job, c.revision = findingUpdates, a.Revision
 	case Finish:
 		if w.isUpdate(a.ID) {
 			w.finished(updateID(a.ID), a)
@@ -272,7 +272,7 @@ func (w *world) perform(n nodeID, action Action) {
 		w.nodes[n].relays[idOf(a.Node)] = nodesOf(a.Via)
 	case TakingOver:
 		w.count(tookOver)
-	case Publish, Revoking: // The world asks the machine for its terms.
+	case Publish, Revoking: // The world asks the machine for its epochs.
 	default:
 		panic(fmt.Sprintf("the world does not know the action %T", a))
 	}
@@ -326,7 +326,7 @@ func (w *world) finishIfIdle(i int) bool {
 	case c.job == awaitingCommits && w.committingSlots(c.to) == 0, c.job == recovering && w.nodes[c.to].records == 0:
 		w.served(i, Served{})
 	case c.job == findingUpdates:
-		isUpdated := func(slot uint16) bool { return w.nodes[c.to].updatedIn[slot] >= c.epoch }
+		isUpdated := func(slot uint16) bool { return w.nodes[c.to].updatedIn[slot] >= c.revision }
 		w.served(i, Served{Slots: c.Slots.Where(isUpdated)})
 	default:
 		return false

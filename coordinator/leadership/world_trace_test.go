@@ -33,7 +33,7 @@ func (w *world) sayAction(n nodeID, action Action, before *snapshot) {
 			w.say("  %v gives up all slots", n)
 		}
 	case Publish:
-		w.sayTerms(n, before.Terms(), a.Terms)
+		w.sayEpochs(n, before.Epochs(), a.Epochs)
 	case Verdict:
 		if a.Via != "" {
 			w.say("  %v reaches %s through %s", n, a.Node, a.Via)
@@ -47,19 +47,19 @@ func (w *world) sayAction(n nodeID, action Action, before *snapshot) {
 	}
 }
 
-func (w *world) sayTerms(n nodeID, before, after Terms) {
+func (w *world) sayEpochs(n nodeID, before, after Epochs) {
 	for _, name := range after.Absent {
 		if !before.IsAbsent(name) {
 			w.say("  %v takes %s for absent", n, name)
 		}
 	}
 	for _, t := range after.allRevoked() {
-		if !before.IsRevoked(t.Node, t.Term) {
-			w.say("  %v revokes term %d of %s", n, t.Term, t.Node)
+		if !before.IsRevoked(t.Node, t.Epoch) {
+			w.say("  %v revokes epoch %d of %s", n, t.Epoch, t.Node)
 		}
 	}
 	if after.Own != before.Own {
-		w.say("  %v begins term %d", n, after.Own)
+		w.say("  %v begins epoch %d", n, after.Own)
 	}
 }
 
@@ -81,11 +81,11 @@ func (w *world) sayCall(c *call) {
 func describeMessage(m Message) string {
 	switch m.Kind {
 	case KindRequest, KindRecall:
-		return fmt.Sprintf("%v %s, in term %d", m.Kind, describeSlots(m.Slots), m.Term)
-	case KindWitness:
+		return fmt.Sprintf("%v %s, in epoch %d", m.Kind, describeSlots(m.Slots), m.Epoch)
+	case KindProber:
 		return fmt.Sprintf("%v, call %s", m.Kind, m.Subject)
 	case KindConfirm:
-		return fmt.Sprintf("%v %s of term %d", m.Kind, describeSlots(m.Slots), m.Of)
+		return fmt.Sprintf("%v %s of epoch %d", m.Kind, describeSlots(m.Slots), m.Of)
 	}
 	text := m.Kind.String()
 	if len(m.Absent) > 0 {
@@ -94,12 +94,12 @@ func describeMessage(m Message) string {
 	return text
 }
 
-// describeAnswer names only those rivals that the asker's ring does not.
+// describeAnswer names only those contenders that the asker's ring does not.
 func describeAnswer(c *call, r testRing) string {
 	text := describeOutcome(c.Message, *c.answer)
-	for _, rival := range c.answer.Rivals {
-		if rival.Node != c.To && !slices.Contains(r.Owners(c.Slots[0]), rival.Node) {
-			text += ", " + rival.Node + " is a rival"
+	for _, contender := range c.answer.Contenders {
+		if contender.Node != c.To && !slices.Contains(r.Owners(c.Slots[0]), contender.Node) {
+			text += ", " + contender.Node + " is a contender"
 		}
 	}
 	return text
@@ -109,9 +109,9 @@ func describeOutcome(to Message, a Answer) string {
 	switch {
 	case !a.OK:
 		return "refused"
-	case to.Kind == KindWitness && a.Reaches:
+	case to.Kind == KindProber && a.Reaches:
 		return to.Subject + " answers"
-	case to.Kind == KindWitness:
+	case to.Kind == KindProber:
 		return to.Subject + " is silent"
 	case to.Kind == KindConfirm:
 		return "has updated " + describeSlots(a.Slots)
@@ -154,7 +154,7 @@ const (
 	states         verdict = "states"
 	bothDecided    verdict = "two updates decided"
 	bothLed        verdict = "two leaders"
-	tookOver       verdict = "takeovers"
+	tookOver       verdict = "failovers"
 	relayed        verdict = "relayed messages"
 	confirmed      verdict = "confirmed updates"
 	foundMissed    verdict = "missed updates"

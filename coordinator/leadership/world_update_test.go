@@ -40,7 +40,7 @@ func (p plan) inSlot(slot uint16) plan {
 
 // update is the progress of a plan.
 type update struct {
-	term      Term // the coordinator's
+	epoch     Epoch // the coordinator's
 	ring      int
 	stage     stage
 	triesLeft uint8
@@ -49,7 +49,7 @@ type update struct {
 	mustSee   updateSet // the puts that were acknowledged before it began
 	holder    nodeID    // of the lease that a put has to end
 	holders   nodeSet   // have stored a copy
-	marked    nodeSet   // of those, the ones that had revoked the term
+	marked    nodeSet   // of those, the ones that had revoked the epoch
 	decided   bool      // a client has its reply, or a node has its commit record
 	transaction
 }
@@ -156,15 +156,15 @@ func (w *world) offerCopies(o *offers, id updateID) {
 	}
 }
 
-// offerLateSteps has the moves that a fault can hold up for a whole takeover. An update gives up only if its coordinator
-// fails, because all others have relays, or if a put has had the coordinator's term revoked beside a node that fails.
+// offerLateSteps has the moves that a fault can hold up for a whole failover. An update gives up only if its coordinator
+// fails, because all others have relays, or if a put has had the coordinator's epoch revoked beside a node that fails.
 func (w *world) offerLateSteps(o *offers) {
 	for id := range w.updateIDs {
 		switch u, p := w.update(id); {
 		case u.stage == prepared && p.hasTwoPhases() && w.isExposed(p):
 			o.add(true, move{do: (*world).checkLock, node: p.coordinator, update: id})
 		case (u.stage == recording || u.stage == copying) && w.fault.mayGiveUp.has(p.coordinator),
-			u.stage == recording && u.unasked&w.fault.node != 0 && w.terms(p.coordinator).IsRevoked(p.coordinator.String(), u.term):
+			u.stage == recording && u.unasked&w.fault.node != 0 && w.epochs(p.coordinator).IsRevoked(p.coordinator.String(), u.epoch):
 			o.add(w.down, move{do: (*world).giveUp, node: p.coordinator, update: id})
 		}
 	}
@@ -173,7 +173,7 @@ func (w *world) offerLateSteps(o *offers) {
 // start begins an update, or its next try. The claims of earlier updates are older.
 func (w *world) start(m move) {
 	u, p := w.update(m.update)
-	*u = update{stage: claiming, triesLeft: u.triesLeft - 1, term: w.terms(p.coordinator).Own, ring: w.nodes[p.coordinator].ring}
+	*u = update{stage: claiming, triesLeft: u.triesLeft - 1, epoch: w.epochs(p.coordinator).Own, ring: w.nodes[p.coordinator].ring}
 	w.say("update %d begins at %v", m.update, p.coordinator)
 	if u.mustSee = w.acknowledgedPuts(p.slot); p.protocol == leaderless {
 		w.startPut(m.update)
@@ -195,8 +195,8 @@ func (w *world) opened(id updateID) {
 	if u.stage != claiming {
 		return
 	}
-	terms := w.terms(p.leader)
-	w.nodes[p.leader].updatedIn[p.slot] = terms.Epoch
+	epochs := w.epochs(p.leader)
+	w.nodes[p.leader].updatedIn[p.slot] = epochs.Revision
 	u.stage, u.entered = prepared, true
 	how := "reads a quorum"
 	if w.hasLease(p.leader, p.slot) {
@@ -212,14 +212,14 @@ func (w *world) opened(id updateID) {
 		w.prepare(id)
 		return
 	}
-	u.term, u.ring = terms.Own, w.nodes[p.leader].ring
+	u.epoch, u.ring = epochs.Own, w.nodes[p.leader].ring
 	if !w.isLocked(p) {
 		w.storeAtLeader(move{update: id})
 	}
 }
 
 // readQuorum returns the updates that a leader sees in the worst case. That may be a quorum with an absent node, which
-// alone has not revoked its term. So the read names the revocation.
+// alone has not revoked its epoch. So the read names the revocation.
 func (w *world) readQuorum(p plan) updateSet {
 	absent := w.absentAt(p.leader)
 	seen := w.seenByAnyQuorum(p, w.all)
@@ -228,7 +228,7 @@ func (w *world) readQuorum(p plan) updateSet {
 	}
 	for n := range absent.all {
 		w.say("%v reads from %v", p.leader, n)
-		w.hear(n, p.leader, Stamp{Revoked: w.terms(p.leader).Revoked(n.String())})
+		w.hear(n, p.leader, Stamp{Revoked: w.epochs(p.leader).Revoked(n.String())})
 	}
 	return seen
 }
@@ -255,11 +255,11 @@ func (w *world) holdersOf(id updateID) (holders nodeSet) {
 
 func (w *world) store(n nodeID, id updateID) { w.nodes[n].copies |= setOf(id) | w.updates[id-1].seen }
 
-// storeAtLeader runs an update in one phase, unless its term has ended while it waited for a lock.
+// storeAtLeader runs an update in one phase, unless its epoch has ended while it waited for a lock.
 func (w *world) storeAtLeader(m move) {
 	u, p := w.update(m.update)
-	if u.term != w.terms(p.leader).Own {
-		w.say("update %d is handed back: its term has ended", m.update)
+	if u.epoch != w.epochs(p.leader).Own {
+		w.say("update %d is handed back: its epoch has ended", m.update)
 		w.retry(m.update)
 		return
 	}
@@ -276,10 +276,10 @@ func (w *world) storeCopy(m move) {
 	u, p := w.update(m.update)
 	w.store(m.peer, m.update)
 	u.holders |= setOf(m.peer)
-	revoked := w.terms(m.peer).Revoked(p.coordinator.String())
-	if revoked >= u.term {
+	revoked := w.epochs(m.peer).Revoked(p.coordinator.String())
+	if revoked >= u.epoch {
 		u.marked |= setOf(m.peer)
-		w.say("%v stores update %d, and answers that term %d is revoked", m.peer, m.update, revoked)
+		w.say("%v stores update %d, and answers that epoch %d is revoked", m.peer, m.update, revoked)
 	} else {
 		w.say("%v stores update %d", m.peer, m.update)
 	}
@@ -289,7 +289,7 @@ func (w *world) storeCopy(m move) {
 
 // hear gives a node the Stamp of a peer's message.
 func (w *world) hear(n, from nodeID, s Stamp) {
-	if n != from && w.terms(n).IsNews(from.String(), s) {
+	if n != from && w.epochs(n).IsNews(from.String(), s) {
 		w.step(n, Heard{From: from.String(), Stamp: s})
 	}
 }
@@ -305,7 +305,7 @@ func (w *world) judgeQuorum(id updateID) {
 	case p.protocol == withRecord, !u.lacksLeader && r.isQuorum(p.slot, u.holders&^u.marked, absent):
 		w.acknowledge(id)
 	default:
-		question := Confirm{ID: ID(id), Slots: Slots{p.slot}, Term: u.term}
+		question := Confirm{ID: ID(id), Slots: Slots{p.slot}, Epoch: u.epoch}
 		if p.leader != p.coordinator && !u.lacksLeader {
 			question.Leader = p.leader.String()
 		}
@@ -346,7 +346,7 @@ func (w *world) giveUp(m move) {
 	u, p := w.update(m.update)
 	w.say("update %d is UNCERTAIN: it has no quorum", m.update)
 	if p.hasTwoPhases() {
-		w.step(p.coordinator, Abandon{u.term})
+		w.step(p.coordinator, Abandon{u.epoch})
 	}
 	w.end(m.update)
 }
@@ -357,7 +357,7 @@ func (w *world) end(id updateID) {
 	ended := update{stage: over, seen: u.seen, mustSee: u.mustSee, decided: u.decided}
 	ended.locked, ended.entered = u.locked, u.locked
 	if u.stage == recording {
-		ended.term, ended.start, ended.unasked = u.term, u.start, u.unasked
+		ended.epoch, ended.start, ended.unasked = u.epoch, u.start, u.unasked
 	}
 	*u = ended
 }

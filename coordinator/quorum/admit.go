@@ -62,12 +62,12 @@ func (q *Quorums) Admit(in Copy, to route.Answerer) (plain []byte, ok bool) {
 }
 
 // receive reports whether a copy is admitted, and otherwise answers it. A node admits nothing while some members may not know
-// it, because their takeovers would pass it over.
+// it, because their failovers would pass it over.
 func (q *Quorums) receive(c commitpoint.Copy, s *commitpoint.Stamp, to route.Answerer) bool {
 	t, verdict := &q.tails, commitpoint.NotNamed
 	t.Lock()
 	if !t.isSuspended && !q.leadership.IsNewcomer() {
-		verdict = t.member.Receive(c, s, q.leadership.Terms().Revoked(c.Leader))
+		verdict = t.member.Receive(c, s, q.leadership.Epochs().Revoked(c.Leader))
 		t.watch()
 	}
 	t.Unlock()

@@ -25,7 +25,7 @@ const (
 	// tailInterval is how often the tails are looked at, while there are any. Obsolete records are deleted as often, all
 	// together, which saves their syncs.
 	tailInterval = 100 * time.Millisecond
-	// maxSpread bounds the attempts to spread some copies, during which no takeover of their slots passes.
+	// maxSpread bounds the attempts to spread some copies, during which no failover of their slots passes.
 	maxSpread = wire.MaxBusy / 2
 	// expiryInterval is how often idle logs of receipts are freed.
 	expiryInterval = time.Minute
@@ -147,7 +147,7 @@ func (q *Quorums) deleteObsolete() {
 	}
 }
 
-// AwaitSpread spreads the copies of revoked terms, and waits for all that are being spread. It returns the slots of those that
+// AwaitSpread spreads the copies of revoked epochs, and waits for all that are being spread. It returns the slots of those that
 // outlast ctx.
 func (q *Quorums) AwaitSpread(ctx context.Context) (unfinished leadership.Slots) {
 	for _, s := range q.startSpread() {
@@ -157,7 +157,7 @@ func (q *Quorums) AwaitSpread(ctx context.Context) (unfinished leadership.Slots)
 			unfinished = leadership.SlotsOf(unfinished, s.slots)
 		}
 	}
-	q.deleteObsolete() // or a takeover would recover them
+	q.deleteObsolete() // or a failover would recover them
 	return unfinished
 }
 
@@ -188,7 +188,7 @@ func (q *Quorums) startSpread() []*spread {
 	t := &q.tails
 	t.Lock()
 	defer t.Unlock()
-	t.member.Revoke(q.leadership.Terms().Revoked)
+	t.member.Revoke(q.leadership.Epochs().Revoked)
 	first := len(t.spreads)
 	for _, c := range t.member.TakeToSpread() {
 		encoded, _ := wire.CutStamp(c.Request)

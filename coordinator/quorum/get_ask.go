@@ -55,8 +55,8 @@ func (d *readDriver) sendCall(c *readCall, now time.Time) {
 
 // callNode sends a read to the node of c, by the same path.
 func (d *readDriver) callNode(c *readCall, body []byte, deadline time.Time, done func(peer.Reply)) {
-	if d.term != 0 && c.owner {
-		body, done = d.withTerms(c, body), d.checkingTerm(c.Node, done)
+	if d.epoch != 0 && c.owner {
+		body, done = d.withEpochs(c, body), d.checkingEpoch(c.Node, done)
 	}
 	if c.relayed {
 		d.q.router.CallRelayed(d.origin, c.Node, peer.KindRead, body, deadline, done)

@@ -20,15 +20,15 @@ type readDriver struct {
 	q           *Quorums
 	leader      *Leader // of ordered reads
 	ring        *ring.Ring
-	origin      string          // of a forwarded read; "": none
-	began       time.Time       // no cell that it reads is older than this
-	readHereAt  time.Time       // when it has last read from the local replica
-	rerouteBy   time.Time       // until when refused groups are read again (get_reroute.go)
-	beforeWrite bool            // it reads for a write, so a fallback coordinator's own replica is brought up to date too
-	term        leadership.Term // if it is not 0, the write is an update, so fallbacks count only as in leader_fence.go
-	bypass      bool            // as in [Request]
-	isLed       bool            // likewise; fallbacks then count only as for an update
-	onlyQuorum  bool            // no group seeks hints
+	origin      string           // of a forwarded read; "": none
+	began       time.Time        // no cell that it reads is older than this
+	readHereAt  time.Time        // when it has last read from the local replica
+	rerouteBy   time.Time        // until when refused groups are read again (get_reroute.go)
+	beforeWrite bool             // it reads for a write, so a fallback coordinator's own replica is brought up to date too
+	epoch       leadership.Epoch // if it is not 0, the write is an update, so fallbacks count only as in leader_fence.go
+	bypass      bool             // as in [Request]
+	isLed       bool             // likewise; fallbacks then count only as for an update
+	onlyQuorum  bool             // no group seeks hints
 	items       []readItem
 	groups      []readGroup
 	first       int         // the groups before this one are resolved, or rerouted
@@ -112,7 +112,7 @@ func (d *readDriver) Reset() {
 		clear(c.got)
 		c.got, c.Body, c.Err = c.got[:0], route.KeepSmall(c.Body), nil
 	}
-	d.hasSnapshots, d.hasMonotonic, d.onlyQuorum, d.isLed, d.term = false, false, false, false, 0
+	d.hasSnapshots, d.hasMonotonic, d.onlyQuorum, d.isLed, d.epoch = false, false, false, false, 0
 	clear(d.items)
 	clear(d.asks)
 	clear(d.answers)
@@ -238,7 +238,7 @@ func (d *readDriver) pollGroups(ctx context.Context, began time.Time) {
 	for g := d.first; g < len(d.groups); g++ {
 		switch group := &d.groups[g]; {
 		case len(group.items) == 0 || group.rerouted:
-		case (d.term != 0 || d.isLed) && !d.q.mayReplace(d.replacedOwners(group)):
+		case (d.epoch != 0 || d.isLed) && !d.q.mayReplace(d.replacedOwners(group)):
 			d.retryWithOwners(group)
 		default:
 			d.resolveGroup(group)

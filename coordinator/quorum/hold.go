@@ -52,12 +52,12 @@ func (r *replication) isOwnRequest() bool { return r.hold.request.ID.Origin == r
 
 // holdFor has the cells held for a request.
 func (r *replication) holdFor(request commitpoint.Request) {
-	r.hold.request, r.hold.write.Term, r.hold.write.Caller = request, request.Term, r
+	r.hold.request, r.hold.write.Epoch, r.hold.write.Caller = request, request.Epoch, r
 }
 
-// holdForSelf is holdFor a request of this node, in some term. It names only the processes in within, unless that is nil.
+// holdForSelf is holdFor a request of this node, in some epoch. It names only the processes in within, unless that is nil.
 // The groups must be complete.
-func (r *replication) holdForSelf(term leadership.Term, within commitpoint.Processes) {
+func (r *replication) holdForSelf(epoch leadership.Epoch, within commitpoint.Processes) {
 	h := &r.hold
 	for i := range r.groups {
 		h.named = r.q.AppendAdmitters(h.named, r.groups[i].list, r.q.router.Self())
@@ -66,7 +66,7 @@ func (r *replication) holdForSelf(term leadership.Term, within commitpoint.Proce
 		h.named = slices.DeleteFunc(h.named, func(node string) bool { return !within.Has(r.q.processOf(node)) })
 	}
 	h.processes = r.q.AppendProcesses(h.processes[:0], h.named)
-	r.holdFor(commitpoint.Request{ID: r.q.NewRequestID(), Term: term, Processes: h.processes})
+	r.holdFor(commitpoint.Request{ID: r.q.NewRequestID(), Epoch: epoch, Processes: h.processes})
 }
 
 // mayBeAdmitted reports whether a request has named enough of the nodes that get each group's copies: two, so that one may fail, or
@@ -90,7 +90,7 @@ func (r *replication) mayBeAdmitted(request *commitpoint.Request) bool {
 	return true
 }
 
-// beginHold comes before the write runs, and reports whether its term still takes writes. It may be repeated.
+// beginHold comes before the write runs, and reports whether its epoch still takes writes. It may be repeated.
 func (r *replication) beginHold() bool {
 	p := &r.q.pending
 	p.Lock()
@@ -246,7 +246,7 @@ func (r *replication) isGivenUp() bool {
 }
 
 // awaitHold waits until isOver, which is called with r.Mu held. It gives the write up if no admission can come (rule 4). Every call
-// has a deadline, so this needs none. A client that leaves must not end its leader's term.
+// has a deadline, so this needs none. A client that leaves must not end its leader's epoch.
 func (r *replication) awaitHold(isOver func() bool) {
 	for {
 		r.Mu.Lock()
@@ -262,11 +262,11 @@ func (r *replication) awaitHold(isOver func() bool) {
 	}
 }
 
-// drop revokes this node's terms. All writes that may have built on this one are doomed when it returns, also if another goroutine
+// drop revokes this node's epochs. All writes that may have built on this one are doomed when it returns, also if another goroutine
 // has only just revoked them.
 func (r *replication) drop() {
-	r.q.leadership.Step(leadership.Drop{Term: r.term})
-	r.q.DoomPending(r.q.leadership.Terms().Revoked(r.q.router.Self()))
+	r.q.leadership.Step(leadership.Drop{Epoch: r.epoch})
+	r.q.DoomPending(r.q.leadership.Epochs().Revoked(r.q.router.Self()))
 }
 
 // endHold lets the members forget the copies, or has them spread those if they lack their quorum (rule 6).

@@ -45,10 +45,10 @@ const (
 	dropped
 )
 
-// isToBeHeld reports whether the batch has a term, and some write needs a second node.
+// isToBeHeld reports whether the batch has an epoch, and some write needs a second node.
 func (b *batch) isToBeHeld() bool {
 	needsPeer := func(op operation) bool { return b.groupOf(op.key).tally.need > 1 }
-	return b.term != 0 && slices.ContainsFunc(b.live, needsPeer)
+	return b.epoch != 0 && slices.ContainsFunc(b.live, needsPeer)
 }
 
 // chooseHold has such a batch held, for its origin's request or for one of this node.
@@ -63,7 +63,7 @@ func (b *batch) chooseHold() {
 	case hasReceipts:
 		b.holdFor(*request)
 	case isHeld:
-		b.holdForSelf(b.term, nil)
+		b.holdForSelf(b.epoch, nil)
 	}
 }
 

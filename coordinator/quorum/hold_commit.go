@@ -18,10 +18,10 @@ import (
 type Admission struct {
 	// IsLinked says that the writes are atomic together. They must then fit into one copy, and this node be their only leader.
 	IsLinked bool
-	// Receipts are those of the scripts that other nodes have delegated, if there are any. Term is then the earliest of their
+	// Receipts are those of the scripts that other nodes have delegated, if there are any. Epoch is then the earliest of their
 	// requests, and Processes are those that they all name.
 	Receipts  commitpoint.Receipts
-	Term      leadership.Term
+	Epoch     leadership.Epoch
 	Processes commitpoint.Processes
 	// Drop ends the transaction at this node, instead of [Prepared.Commit].
 	Drop func()
@@ -33,7 +33,7 @@ type Dropped uint8
 // The values of Dropped.
 const (
 	NotDropped Dropped = iota
-	NotSent            // its term takes no further writes, or no process may admit it; the transaction still has its locks
+	NotSent            // its epoch takes no further writes, or no process may admit it; the transaction still has its locks
 	InDoubt            // members may have admitted some of its copies
 	Undone             // no member has, or ever will
 	Completed          // W disks have all its writes
@@ -46,10 +46,10 @@ func (c *commit) beginAdmission(a *Admission) bool {
 	}
 	c.hold.onDecided = func(bool) { c.Wake() }
 	if len(a.Receipts) == 0 {
-		c.holdForSelf(c.term, nil)
+		c.holdForSelf(c.epoch, nil)
 		return c.beginHold()
 	}
-	c.holdForSelf(min(c.term, a.Term), a.Processes)
+	c.holdForSelf(min(c.epoch, a.Epoch), a.Processes)
 	return c.mayBeAdmitted(&c.hold.request) && c.beginHold()
 }
 

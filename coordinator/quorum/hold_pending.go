@@ -42,8 +42,8 @@ func (q *Quorums) noteAdmission(seq commitpoint.Seq) {
 	}
 }
 
-// DoomPending has the held writes dropped that are not admitted, and whose terms are revoked. It never blocks.
-func (q *Quorums) DoomPending(revoked leadership.Term) {
+// DoomPending has the held writes dropped that are not admitted, and whose epochs are revoked. It never blocks.
+func (q *Quorums) DoomPending(revoked leadership.Epoch) {
 	q.pending.Lock()
 	doomed := q.pending.leader.Revoke(revoked)
 	q.pending.Unlock()
@@ -55,24 +55,24 @@ func (q *Quorums) DoomPending(revoked leadership.Term) {
 // maxDrain bounds the wait of Abandon, and drainPause is how often it looks.
 const maxDrain, drainPause = 200 * time.Millisecond, time.Millisecond
 
-// Abandon revokes this node's terms, unless a given one is revoked already. It first lets its pending copies be admitted (rule 9).
+// Abandon revokes this node's epochs, unless a given one is revoked already. It first lets its pending copies be admitted (rule 9).
 // A healthy follower would otherwise refuse a copy that a paused one admits when it wakes.
-func (q *Quorums) Abandon(term leadership.Term) { q.abandon(term, false) }
+func (q *Quorums) Abandon(epoch leadership.Epoch) { q.abandon(epoch, false) }
 
 // abandon is Abandon. withCommits also lets the commit records be stored that are on their way, and is not for a caller in a commit.
-func (q *Quorums) abandon(term leadership.Term, withCommits bool) {
+func (q *Quorums) abandon(epoch leadership.Epoch, withCommits bool) {
 	p := &q.pending
 	p.abandoning <- struct{}{}
 	defer func() { <-p.abandoning }()
-	if q.leadership.Terms().IsRevoked(q.router.Self(), term) {
+	if q.leadership.Epochs().IsRevoked(q.router.Self(), epoch) {
 		return
 	}
-	term = max(term, q.leadership.Term())
-	q.leadership.Step(leadership.EndTerm{})
+	epoch = max(epoch, q.leadership.Epoch())
+	q.leadership.Step(leadership.EndEpoch{})
 	isDrained := func() bool {
 		p.Lock()
 		defer p.Unlock()
-		return p.leader.Close(term)
+		return p.leader.Close(epoch)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), maxDrain)
 	defer cancel()
@@ -82,7 +82,7 @@ func (q *Quorums) abandon(term leadership.Term, withCommits bool) {
 	if withCommits {
 		_ = q.participant.DrainCommits(ctx) // one that is left is refused, or uncertain
 	}
-	q.leadership.Step(leadership.Abandon{Term: term})
+	q.leadership.Step(leadership.Abandon{Epoch: epoch})
 }
 
 // awaitAbandon waits for an Abandon that is under way. A request that it has refused can be sent again only afterwards.

@@ -22,7 +22,7 @@ func (t tally) hasOwnerMajority(set uint64, width int) bool {
 }
 
 // mayReplace is rule 2: it reports whether fallbacks count in place of some owners that have not answered. If only this
-// node misses them, the next leader's quorum may consist of just those. It may wait for the witnesses.
+// node misses them, the next leader's quorum may consist of just those. It may wait for the probers.
 func (q *Quorums) mayReplace(owners []string) bool {
 	return !slices.ContainsFunc(owners, func(owner string) bool {
 		s := q.router.Status(owner)
@@ -54,7 +54,7 @@ func (d *readDriver) replacedOwners(g *readGroup) []string {
 	})
 }
 
-// retryWithOwners has a group read again, by when a witness may relay the requests.
+// retryWithOwners has a group read again, by when a prober may relay the requests.
 func (d *readDriver) retryWithOwners(g *readGroup) {
 	g.rerouted = time.Now().Before(d.rerouteBy)
 	for _, n := range g.items {
@@ -62,38 +62,38 @@ func (d *readDriver) retryWithOwners(g *readGroup) {
 	}
 }
 
-// withTerms adds the update's term to a read, so that the answer says if it is revoked. It also adds which of the owner's
-// terms are revoked. That owner may be the node that the takeover has skipped. If it stores its own copy of a commit only
+// withEpochs adds the update's epoch to a read, so that the answer says if it is revoked. It also adds which of the owner's
+// epochs are revoked. That owner may be the node that the failover has skipped. If it stores its own copy of a commit only
 // after this read, it has to know that the copy is late.
-func (d *readDriver) withTerms(c *readCall, request []byte) []byte {
-	revoked := d.q.leadership.Terms().Revoked(c.Node)
-	return wire.ReadWithTerms(request, wire.ReadTerms{Own: uint64(d.term), Revoked: uint64(revoked)})
+func (d *readDriver) withEpochs(c *readCall, request []byte) []byte {
+	revoked := d.q.leadership.Epochs().Revoked(c.Node)
+	return wire.ReadWithEpochs(request, wire.ReadEpochs{Own: uint64(d.epoch), Revoked: uint64(revoked)})
 }
 
-// checkingTerm returns the callback for the answer to an update's read. A revocation in it ends the term, so the update is
+// checkingEpoch returns the callback for the answer to an update's read. A revocation in it ends the epoch, so the update is
 // handed back before it has written.
-func (d *readDriver) checkingTerm(node string, done func(peer.Reply)) func(peer.Reply) {
-	q, term := d.q, d.term
+func (d *readDriver) checkingEpoch(node string, done func(peer.Reply)) func(peer.Reply) {
+	q, epoch := d.q, d.epoch
 	return func(r peer.Reply) {
-		if q.takeRevoked(node, &r) < term && r.Err == nil {
+		if q.takeRevoked(node, &r) < epoch && r.Err == nil {
 			q.leases.noteAnswer(time.Now())
 		}
 		done(r)
 	}
 }
 
-// takeRevoked takes from the answer to a copy, or to the read of an update, which of this node's terms were revoked.
-func (q *Quorums) takeRevoked(node string, reply *peer.Reply) leadership.Term {
-	term, rest := wire.CutRevoked(reply.Body)
-	if term != 0 {
+// takeRevoked takes from the answer to a copy, or to the read of an update, which of this node's epochs were revoked.
+func (q *Quorums) takeRevoked(node string, reply *peer.Reply) leadership.Epoch {
+	epoch, rest := wire.CutRevoked(reply.Body)
+	if epoch != 0 {
 		reply.Body = rest
-		q.leadership.Hear(node, leadership.Stamp{Revoked: leadership.Term(term)})
+		q.leadership.Hear(node, leadership.Stamp{Revoked: leadership.Epoch(epoch)})
 	}
-	return leadership.Term(term)
+	return leadership.Epoch(epoch)
 }
 
 // judgeQuorum looks at a group whose quorum is met. replaced are as in replacedOwners. revoked says that the quorum rests
-// on nodes that had revoked the term.
+// on nodes that had revoked the epoch.
 func (r *replication) judgeQuorum(g *writeGroup) (replaced []string, revoked bool) {
 	r.Mu.Lock()
 	defer r.Mu.Unlock()
@@ -127,7 +127,7 @@ func (b *batch) checkFallbacks(ctx context.Context, needsLeader func(*Write) boo
 
 // storeAtOwners sends a group's cells again, until rule 2 holds or the time is over.
 func (b *batch) storeAtOwners(ctx context.Context, g *writeGroup) (r Replicated) {
-	own := []Prepared{{Cells: g.cells, Purpose: b.purpose, Term: b.term, NeedsOwners: true, Commit: func(done func(error)) { done(nil) }}}
+	own := []Prepared{{Cells: g.cells, Purpose: b.purpose, Epoch: b.epoch, NeedsOwners: true, Commit: func(done func(error)) { done(nil) }}}
 	for !r.OK && time.Now().Before(b.Last) && ctx.Err() == nil {
 		time.Sleep(route.MaxHedgeDelay)
 		r = b.q.replicate(ctx, route.Quorum{W: g.tally.need}, own, nil, b.appliedAt, false)

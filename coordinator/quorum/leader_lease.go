@@ -40,9 +40,9 @@ type leases struct {
 }
 
 // leaseGeneration grows whenever the local replica may have missed or lost a write.
-func (q *Quorums) leaseGeneration(epoch uint64) uint64 { return epoch + q.replica.SlotRepairs() }
+func (q *Quorums) leaseGeneration(revision uint64) uint64 { return revision + q.replica.SlotRepairs() }
 
-// hasLease reports whether the local replica has every acknowledged write to a key, unless this node's term is revoked. If
+// hasLease reports whether the local replica has every acknowledged write to a key, unless this node's epoch is revoked. If
 // it may not, the slot gets a lease in the background.
 func (q *Quorums) hasLease(r *ring.Ring, key wire.Key) bool {
 	if q.holdsLease(key.Slot) {
@@ -56,7 +56,7 @@ func (q *Quorums) hasLease(r *ring.Ring, key wire.Key) bool {
 }
 
 func (q *Quorums) holdsLease(slot uint16) bool {
-	return q.leases.heldIn[slot].Load() == q.leaseGeneration(q.leadership.Terms().LeaseEpoch())
+	return q.leases.heldIn[slot].Load() == q.leaseGeneration(q.leadership.Epochs().LeaseRevision())
 }
 
 func (l *leases) noteCopy(now time.Time) {
@@ -104,9 +104,9 @@ func (q *Quorums) runLeases(ctx context.Context) {
 			return
 		}
 		differing := q.leaseSlots(ctx)
-		generation := q.leaseGeneration(q.leadership.Terms().LeaseEpoch())
+		generation := q.leaseGeneration(q.leadership.Epochs().LeaseRevision())
 		_ = wakeup.Sleep(ctx, retry+time.Duration(differing)*leaseRetryPerSlot) // the select sees the end of ctx
-		if q.leaseGeneration(q.leadership.Terms().LeaseEpoch()) == generation {
+		if q.leaseGeneration(q.leadership.Epochs().LeaseRevision()) == generation {
 			retry = leaseRetry
 		} else {
 			retry = min(2*retry, maxLeaseRetry)
@@ -125,14 +125,14 @@ func (q *Quorums) leaseSlots(ctx context.Context) (differing int) {
 	}
 	slices.Sort(others)
 	others = slices.Compact(others)
-	terms := q.leadership.RequestLease(ctx, others)
+	epochs := q.leadership.RequestLease(ctx, others)
 	if r != q.router.Ring() {
 		return 0
 	}
-	generation := q.leaseGeneration(terms.LeaseEpoch())
+	generation := q.leaseGeneration(epochs.LeaseRevision())
 	var slots []uint16
 	for slot := range uint16(ring.Slots) {
-		if q.leases.heldIn[slot].Load() != generation && q.mayLease(r, slot) && terms.HasPromises(r.Lookup(slot).Owners) {
+		if q.leases.heldIn[slot].Load() != generation && q.mayLease(r, slot) && epochs.HasPromises(r.Lookup(slot).Owners) {
 			slots = append(slots, slot)
 		}
 	}
@@ -193,17 +193,17 @@ func (b *batch) noteLeaderless() {
 		return !op.Ordered && !op.NeedsLeader() && op.Mode <= Overwrite &&
 			slices.Index(b.view.Ring.Lookup(op.Update.Key.Slot).Owners, b.q.router.Self()) != 0
 	}
-	if b.term == 0 && !b.req.isRestamp && slices.ContainsFunc(b.live, isLeaderless) {
+	if b.epoch == 0 && !b.req.isRestamp && slices.ContainsFunc(b.live, isLeaderless) {
 		b.q.leadership.NoteLeaderlessWrite()
 	}
 }
 
-// mayPassLeases reports whether a batch has a write that no term fences. The others have their slots from the holders of
-// leases, or have had their terms revoked. A committed write is stored by its leader before that unlocks the slot, unless the
-// leader's term ends.
+// mayPassLeases reports whether a batch has a write that no epoch fences. The others have their slots from the holders of
+// leases, or have had their epochs revoked. A committed write is stored by its leader before that unlocks the slot, unless the
+// leader's epoch ends.
 func (b *batch) mayPassLeases() bool {
 	return slices.ContainsFunc(b.live, func(op operation) bool {
-		return op.Mode != Committed && (b.term == 0 || !op.NeedsLeader() && !op.Update.InTxn && !(op.Ordered && b.hold.isUsed()))
+		return op.Mode != Committed && (b.epoch == 0 || !op.NeedsLeader() && !op.Update.InTxn && !(op.Ordered && b.hold.isUsed()))
 	})
 }
 

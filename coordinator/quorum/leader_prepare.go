@@ -20,7 +20,7 @@ import (
 // A Lock serves one request at a time.
 type Lock struct {
 	*replica.Txn
-	// Tenure has the earliest term of any locked slot.
+	// Tenure has the earliest epoch of any locked slot.
 	Tenure driver.Tenure
 
 	read      map[KeyID]int // the R at which each key was read under the lock: it is not read again
@@ -33,7 +33,7 @@ type Lock struct {
 func (l *Leader) Prepare(ctx context.Context, req Request, writes []Write) {
 	defer panics.Escalate()
 	lock, b := req.Lock, l.q.newBatch(req, writes)
-	b.term, b.lacksWitness = lock.Tenure.Term, lock.Tenure.Term == 0
+	b.epoch, b.lacksProber = lock.Tenure.Epoch, lock.Tenure.Epoch == 0
 	b.plan(ctx, func() {
 		b.lookUpOwners() // the commit checks the database's home
 		b.planReads()
@@ -47,7 +47,7 @@ func (l *Leader) Prepare(ctx context.Context, req Request, writes []Write) {
 	if len(b.live) > 0 {
 		lock.apply(b)
 		b.countUnordered(lock.Tenure)
-		if !lock.hasWrites && b.needsVerification() && !b.verifyTerm(ctx) { // else the commit verifies the term
+		if !lock.hasWrites && b.needsVerification() && !b.verifyEpoch(ctx) { // else the commit verifies the epoch
 			b.refuseAll(route.ErrBusy)
 		}
 	}

@@ -102,12 +102,12 @@ func (l *Leader) awaitCurrent(keys []wire.Key, bypass bool) error {
 			return err
 		}
 		l.q.leadership.Release(slots)
-		if tenure.Term == 0 {
+		if tenure.Epoch == 0 {
 			l.q.Counters.Unordered.Add(uint64(len(keys)))
 		}
 		l.q.replica.AwaitHeld(slots...)
 		err = l.participant.AwaitPrepared(keys, until)
-		if err != nil || tenure.Term == 0 || l.q.leadership.Term() == tenure.Term { // else a takeover decides those writes
+		if err != nil || tenure.Epoch == 0 || l.q.leadership.Epoch() == tenure.Epoch { // else a failover decides those writes
 			return err
 		}
 	}

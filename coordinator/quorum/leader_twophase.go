@@ -19,7 +19,7 @@ type Prepared struct {
 	Leader      string           // "": this node
 	Cells       []wire.KeyedCell // in the order in which they were written; not changed
 	Purpose     fulldisk.Purpose // of the whole transaction
-	Term        leadership.Term  // of this node; likewise
+	Epoch       leadership.Epoch // of this node; likewise
 	NeedsOwners bool             // fallbacks count only as in leader_fence.go; likewise
 	// Commit has the leader store its own copy, and calls done once that is durable or has failed. It
 	// does not wait for the leader. done never blocks.
@@ -42,7 +42,7 @@ type Replicated struct {
 	OK bool
 	// Dropped says why an Admission has not come, or not in time. The other fields are then zero.
 	Dropped Dropped
-	// Revoked: some quorum rests on nodes that had revoked the term.
+	// Revoked: some quorum rests on nodes that had revoked the epoch.
 	Revoked bool
 	// Shadowed are the keys in which an older write hides the new one: see RestampRequests.
 	Shadowed []wire.Shadowed
@@ -191,7 +191,7 @@ func (c *commit) metAllQuorums() bool {
 // addPrepared sorts one leader's cells into groups, those of a slot next to each other.
 func (c *commit) addPrepared(v *route.View, w int, p *Prepared) {
 	leader := cmp.Or(p.Leader, c.q.router.Self())
-	c.term, c.purpose, c.sorted = p.Term, p.Purpose, append(c.sorted[:0], p.Cells...)
+	c.epoch, c.purpose, c.sorted = p.Epoch, p.Purpose, append(c.sorted[:0], p.Cells...)
 	slices.SortStableFunc(c.sorted, func(a, b wire.KeyedCell) int { return cmp.Compare(a.Key.Slot, b.Key.Slot) })
 	g := 0
 	for i, kc := range c.sorted {
@@ -358,7 +358,7 @@ func (r *replication) applyLocally(calls []*writeCall) {
 		b.For, b.IgnoreHintLimit = c.owner, c.force
 	}
 	b.Done = func(err error) {
-		revoked := r.q.leadership.Terms().Revoked(r.q.router.Self())
+		revoked := r.q.leadership.Epochs().Revoked(r.q.router.Self())
 		answerAll(calls, peer.Reply{Body: wire.WithRevoked(uint64(revoked), wire.AppendApplied(nil, 0, b.Shadowed)), Err: err})
 	}
 	r.q.replica.Apply(b)

@@ -28,7 +28,7 @@ type readLease struct {
 }
 
 type verification struct {
-	term    leadership.Term
+	epoch   leadership.Epoch
 	askedAt time.Duration
 }
 
@@ -37,35 +37,35 @@ func (q *Quorums) isVerified(req *Request, p *ring.Preference) bool {
 	if req.Verified || !q.opts.LeaseReads || len(p.Owners) < 2 || p.Owners[0] != q.router.Self() {
 		return req.Verified
 	}
-	term, last, now := q.leadership.Term(), q.readLease.last.Load(), q.replica.Uptime()
+	epoch, last, now := q.leadership.Epoch(), q.readLease.last.Load(), q.replica.Uptime()
 	if asked := q.readLease.askedAt.Load(); now-time.Duration(asked) >= renewReadLease && q.readLease.askedAt.CompareAndSwap(asked, int64(now)) {
 		for _, owner := range p.Owners[1:] {
-			q.askToVerify(owner, term, time.Now().Add(q.router.Timeout()), func(error) {})
+			q.askToVerify(owner, epoch, time.Now().Add(q.router.Timeout()), func(error) {})
 		}
 	}
-	return last != nil && last.term == term && now-last.askedAt < driver.ReadLease
+	return last != nil && last.epoch == epoch && now-last.askedAt < driver.ReadLease
 }
 
-func (q *Quorums) askToVerify(member string, term leadership.Term, deadline time.Time, done func(error)) {
+func (q *Quorums) askToVerify(member string, epoch leadership.Epoch, deadline time.Time, done func(error)) {
 	asked := q.replica.Uptime()
-	q.leadership.Verify(member, term, q.opts.LeaseReads, deadline, func(err error) {
+	q.leadership.Verify(member, epoch, q.opts.LeaseReads, deadline, func(err error) {
 		if err == nil && q.opts.LeaseReads {
-			q.readLease.last.Store(&verification{term, asked})
+			q.readLease.last.Store(&verification{epoch, asked})
 		}
 		done(err)
 	})
 }
 
-// verifyTerm asks the other owners of a leased slot, until one verifies the batch's term. If none does, the batch's slots
+// verifyEpoch asks the other owners of a leased slot, until one verifies the batch's epoch. If none does, the batch's slots
 // lose their leases.
-func (b *batch) verifyTerm(ctx context.Context) bool {
-	q, term, deadline := b.q, b.term, time.Now().Add(b.q.router.Timeout())
+func (b *batch) verifyEpoch(ctx context.Context) bool {
+	q, epoch, deadline := b.q, b.epoch, time.Now().Add(b.q.router.Timeout())
 	leased := b.live[slices.IndexFunc(b.live, b.isLeased)].Update.Key.Slot
 	others := q.router.AppendReachable(nil, &b.view, q.router.RankedOwners(b.view.Ring, b.view.Ring.Lookup(leased)))
-	if len(others) > 0 && !q.leadership.Terms().IsRevoked(q.router.Self(), term) {
+	if len(others) > 0 && !q.leadership.Epochs().IsRevoked(q.router.Self(), epoch) {
 		ask := func(i int, done func(struct{}, error)) {
 			sent := time.Now()
-			q.askToVerify(others[i], term, deadline, func(err error) {
+			q.askToVerify(others[i], epoch, deadline, func(err error) {
 				q.router.Observe(others[i], peer.KindRead, sent, err) // it stands for a read
 				done(struct{}{}, err)
 			})
@@ -85,14 +85,14 @@ func (b *batch) isLeased(op operation) bool { return b.states[op.key].read.lease
 
 // needsVerification reports whether the batch has used a lease that nobody has verified so far.
 func (b *batch) needsVerification() bool {
-	return b.term != 0 && !b.isVerified && slices.ContainsFunc(b.live, b.isLeased)
+	return b.epoch != 0 && !b.isVerified && slices.ContainsFunc(b.live, b.isLeased)
 }
 
-// verifyLeases follows the put of some updates. If their term cannot be verified, it hands back the slots in which nothing
+// verifyLeases follows the put of some updates. If their epoch cannot be verified, it hands back the slots in which nothing
 // was written. The others are uncertain, or fence judges them by their copies.
 func (b *batch) verifyLeases(ctx context.Context, needsLeader func(*Write) bool) {
 	isAdmitted := b.ending == stored && len(b.deltas) > 0
-	if !b.needsVerification() || isAdmitted || b.hasTimelyCopy() || b.verifyTerm(ctx) {
+	if !b.needsVerification() || isAdmitted || b.hasTimelyCopy() || b.verifyEpoch(ctx) {
 		return
 	}
 	var written rowkey.SlotSet
@@ -111,7 +111,7 @@ func (b *batch) verifyLeases(ctx context.Context, needsLeader func(*Write) bool)
 	b.failStored(func(op operation) bool { return needsLeader(op.Write) && b.groupOf(op.key).result != quorumMet })
 }
 
-// hasTimelyCopy reports whether another node has stored some cells, and had not revoked their term then.
+// hasTimelyCopy reports whether another node has stored some cells, and had not revoked their epoch then.
 func (r *replication) hasTimelyCopy() bool {
 	r.Mu.Lock()
 	defer r.Mu.Unlock()

@@ -69,7 +69,7 @@ func (b *batch) lookUpOwners() {
 			}
 			return q.noQuorum(op.Mode, need, reached)
 		}
-		if b.lacksWitness && need > 1 { // a peer has just returned
+		if b.lacksProber && need > 1 { // a peer has just returned
 			return route.ErrBusy
 		}
 		if !owner {

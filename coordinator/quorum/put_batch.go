@@ -31,8 +31,8 @@ type batch struct {
 	otherSite *siteWait           // nil: no write waits for another site
 
 	// Of a batch with read-modify-writes: see [Leader.lead].
-	lacksWitness bool // so it has no term, and only its writes at W = 1 may run
-	isVerified   bool // its leases are: see leader_verify.go
+	lacksProber bool // so it has no epoch, and only its writes at W = 1 may run
+	isVerified  bool // its leases are: see leader_verify.go
 
 	// Of a batch that is held: see hold_batch.go.
 	held          replica.Hold
@@ -78,7 +78,7 @@ func (q *Quorums) newBatch(req Request, writes []Write) *batch {
 // Reset drops all references to the writes, and keeps the batch's memory.
 func (b *batch) Reset() {
 	b.reset()
-	b.lacksWitness, b.isVerified = false, false
+	b.lacksProber, b.isVerified = false, false
 	b.updates.Hold, b.held, b.ending, b.isAwaitingEnd = nil, replica.Hold{Ended: b.held.Ended}, stillHeld, false
 	clear(b.live)
 	clear(b.states)

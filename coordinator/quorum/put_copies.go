@@ -34,7 +34,7 @@ type copies struct {
 	hedgeDelays  []time.Duration // by position; empty if there are no fallbacks
 	transferTime time.Duration   // added to them for large cells
 	expires      time.Time       // from then on the cells are too old to be sent anywhere (invariant: no resurrection)
-	revoked      uint64          // nodes that had revoked the term when they stored their copy
+	revoked      uint64          // nodes that had revoked the epoch when they stored their copy
 	refused      uint64          // see isRefusal
 	result       outcome
 }

@@ -73,14 +73,14 @@ func (b *batch) planReads() {
 // mayTryRead reports whether a blind write's key can be read first. A fallback that leads the slot reads it as for an update: the
 // owners may be well, although the write's origin does not reach them.
 func (b *batch) mayTryRead(op operation) bool {
-	return b.groupOf(op.key).owner || b.term != 0
+	return b.groupOf(op.key).owner || b.epoch != 0
 }
 
 // mayUseLease reports whether an operation needs no more than the acknowledged writes, and runs at the slot's leader. A client's
 // context, and a replica that has shadowed a write, may know of others.
 func (b *batch) mayUseLease(op operation) bool {
 	isCached := op.Mode == ReadOnly && b.q.mayBeCached()
-	return (b.term != 0 || op.Ordered) && op.Seen == nil && op.Read != StrictRead && !b.req.isRestamp && !isCached
+	return (b.epoch != 0 || op.Ordered) && op.Seen == nil && op.Read != StrictRead && !b.req.isRestamp && !isCached
 }
 
 // takeLease reports whether a lease replaces the read of a key. At W = 1 no copy would verify it.
@@ -89,7 +89,7 @@ func (b *batch) takeLease(u int, p *ring.Preference) bool {
 	if read.needsPeers || read.r != 2 || b.q.leases.mayBeCutOff(b.plannedAt) || !b.q.hasLease(b.view.Ring, b.keys.keys[u].key) {
 		return false
 	}
-	if read.isUpdate && (b.term == 0 || b.q.leases.hasBeenIdle(b.plannedAt)) { // a pause of the other owners then comes before a TTL begins
+	if read.isUpdate && (b.epoch == 0 || b.q.leases.hasBeenIdle(b.plannedAt)) { // a pause of the other owners then comes before a TTL begins
 		return false
 	}
 	b.isVerified = b.isVerified || b.q.isVerified(&b.req, p)
@@ -194,7 +194,7 @@ func (b *batch) newReader(onlyQuorum bool) (rd *readDriver, hinted []wire.KeyedC
 		default:
 			if rd == nil {
 				rd = q.readers.Get().(*readDriver)
-				rd.beforeWrite, rd.onlyQuorum, rd.origin, rd.term = true, onlyQuorum, b.origin, b.term
+				rd.beforeWrite, rd.onlyQuorum, rd.origin, rd.epoch = true, onlyQuorum, b.origin, b.epoch
 			}
 			rd.addItem(&b.view, p, readItem{key: key, projection: version.Projection{Names: read.fields}, tag: u, need: read.r, strict: read.strict, optimistic: read.optimistic})
 		}

@@ -21,8 +21,8 @@ import (
 type replication struct {
 	route.Driver
 	q          *Quorums
-	origin     string          // of forwarded writes; "": none
-	term       leadership.Term // of this node, in which the cells were made; 0: none
+	origin     string           // of forwarded writes; "": none
+	epoch      leadership.Epoch // of this node, in which the cells were made; 0: none
 	purpose    fulldisk.Purpose
 	claims     claims
 	groups     []writeGroup
@@ -61,7 +61,7 @@ func (r *replication) reset() {
 	clear(r.nodes)
 	r.groups, r.calls, r.claims = r.groups[:0], r.calls[:0], r.claims[:0]
 	r.hold.reset()
-	r.origin, r.term, r.purpose, r.firstHedge, r.onProgress = "", 0, fulldisk.Growth, 0, nil
+	r.origin, r.epoch, r.purpose, r.firstHedge, r.onProgress = "", 0, fulldisk.Growth, 0, nil
 	r.stage, r.refusal, r.diskFull, r.shadowed, r.open, r.overdue = queued, nil, "", nil, 0, false
 }
 
@@ -244,11 +244,11 @@ func (c *writeCall) answered(reply peer.Reply) {
 	r := c.r
 	revoked := r.q.takeRevoked(c.node, &reply)
 	if peer.CodeOf(reply.Err) == peer.CodeRevoked {
-		r.q.leadership.Hear(c.node, leadership.Stamp{Revoked: r.hold.request.Term})
+		r.q.leadership.Hear(c.node, leadership.Stamp{Revoked: r.hold.request.Epoch})
 	}
 	r.Mu.Lock()
 	c.mayLack = c.mayLack || !hasAdmitted(reply.Err)
-	if g := &r.groups[c.group]; r.term != 0 && r.term <= revoked && g.tally.succeeded&bit(c.pos) == 0 {
+	if g := &r.groups[c.group]; r.epoch != 0 && r.epoch <= revoked && g.tally.succeeded&bit(c.pos) == 0 {
 		g.revoked |= bit(c.pos)
 	}
 	if c.err == nil {

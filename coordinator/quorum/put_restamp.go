@@ -70,7 +70,7 @@ func (b *batch) blindWrites() (blind []blindWrite, shadowed []wire.Shadowed) {
 	}
 	for _, op := range b.live {
 		read := &b.states[op.key].read
-		wasRead := read.r > 0 && read.err == nil && (b.term != 0 || !read.leased) // then the write has seen all that was acknowledged
+		wasRead := read.r > 0 && read.err == nil && (b.epoch != 0 || !read.leased) // then the write has seen all that was acknowledged
 		if op.Mode == Overwrite && op.Err == nil && !wasRead {
 			blind = append(blind, blindWrite{op.index, op.Update.Key})
 		}
@@ -107,7 +107,7 @@ func (q *Quorums) restampWrites(ctx context.Context, req Request, writes []Write
 	req.isRestamp = true
 	how.write(ctx, req, again)
 	isHandedBack := func(w Write) bool { return w.Err == route.ErrBusy }
-	if slices.ContainsFunc(again, isHandedBack) { // the term has ended meanwhile
+	if slices.ContainsFunc(again, isHandedBack) { // the epoch has ended meanwhile
 		how.write(ctx, req, again)
 	}
 	q.noteRewrites(writes, indexes, again)

@@ -17,7 +17,7 @@ import (
 // This file finds out what has become of a request, for its origin or for its leader: rule 11 of package commitpoint.
 //
 //	KindSettle  leader as bytes, a [commitpoint.Request]
-//	answer      of the leader: its last revoked term; of a named node: a [commitpoint.Finding], or nothing if it needs more time
+//	answer      of the leader: its last revoked epoch; of a named node: a [commitpoint.Finding], or nothing if it needs more time
 
 // Doubt is a request without an answer.
 type Doubt struct {
@@ -48,16 +48,16 @@ func (q *Quorums) Settle(d Doubt, until time.Time) commitpoint.Finding {
 	return s.Finding()
 }
 
-// isLeftAlone reports whether a node's process has ended, and no witness can say so.
+// isLeftAlone reports whether a node's process has ended, and no prober can say so.
 func (q *Quorums) isLeftAlone(node string) bool {
 	names := q.router.Ring().Names()
 	return q.router.Status(node).Contact == route.Gone && q.router.CountReachable(2, names) < 2 && !q.router.AnyMayBePaused()
 }
 
-// askToAbandon has the leader revoke the request's term, and reports whether it has. An origin may be the failing node, and so
-// must not revoke the term of a leader that is well (rule 9).
+// askToAbandon has the leader revoke the request's epoch, and reports whether it has. An origin may be the failing node, and so
+// must not revoke the epoch of a leader that is well (rule 9).
 func (q *Quorums) askToAbandon(ctx context.Context, d *Doubt) (ok bool) {
-	if !q.peers.Up(d.Leader) || q.leadership.Terms().IsAbsent(d.Leader) && q.router.Status(d.Leader).IsEjected() {
+	if !q.peers.Up(d.Leader) || q.leadership.Epochs().IsAbsent(d.Leader) && q.router.Status(d.Leader).IsEjected() {
 		return false
 	}
 	until := time.Now().Add(2 * maxDrain)
@@ -66,9 +66,9 @@ func (q *Quorums) askToAbandon(ctx context.Context, d *Doubt) (ok bool) {
 		Ask: func(_ int, done func([]byte, error)) { q.askToSettle(d.Leader, d, until, done) },
 		Answer: func(_ int, answer []byte, err error) bool {
 			r := codec.Read(answer)
-			revoked := leadership.NodeTerm{Node: d.Leader, Term: leadership.Term(r.Uint())}
+			revoked := leadership.NodeEpoch{Node: d.Leader, Epoch: leadership.Epoch(r.Uint())}
 			if ok = err == nil && r.Done(); ok {
-				q.leadership.Step(leadership.Revoke{NodeTerm: revoked})
+				q.leadership.Step(leadership.Revoke{NodeEpoch: revoked})
 			}
 			return true
 		},
@@ -119,10 +119,10 @@ func (q *Quorums) ServeSettle(ctx context.Context, body []byte) []byte {
 		return nil
 	}
 	if leader == q.router.Self() {
-		q.abandon(request.Term, true)
-		return binary.AppendUvarint(nil, uint64(q.leadership.Terms().Revoked(leader)))
+		q.abandon(request.Epoch, true)
+		return binary.AppendUvarint(nil, uint64(q.leadership.Epochs().Revoked(leader)))
 	}
-	q.leadership.Step(leadership.Revoke{NodeTerm: leadership.NodeTerm{Node: leader, Term: request.Term}})
+	q.leadership.Step(leadership.Revoke{NodeEpoch: leadership.NodeEpoch{Node: leader, Epoch: request.Epoch}})
 	ctx, cancel := context.WithTimeout(ctx, wire.BusyDisk/2)
 	defer cancel()
 	if len(q.AwaitSpread(ctx)) > 0 {

@@ -10,7 +10,7 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
-// This file hides a cut link from the coordinator. Package leadership finds a witness that still reaches the peer, and
+// This file hides a cut link from the coordinator. Package leadership finds a prober that still reaches the peer, and
 // all requests then take that relay. So the nodes go on agreeing on the leaders, and quorums consist of owners.
 
 // relayDelay is for how long a peer stays unreachable although it has a relay. The requests that are stuck on the cut

@@ -62,7 +62,7 @@ func (rt *Router) StatusIn(v *View, node string) Status {
 	}
 }
 
-// relayedStatus ignores gossip and the health checks, which cannot cross a cut link. The witness vouches for the node.
+// relayedStatus ignores gossip and the health checks, which cannot cross a cut link. The prober vouches for the node.
 func (rt *Router) relayedStatus(node string) Status {
 	if rt.failures.isRecent(node, degradedFor) {
 		return Status{Disk: CannotStore}

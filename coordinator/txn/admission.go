@@ -19,7 +19,7 @@ import (
 
 // admission returns how the writes commit without a record first; nil: they cannot.
 func (t *twoPhase) admission(cells []wire.KeyedCell) *quorum.Admission {
-	if t.term == 0 || t.m.replica.AnyStaged(cells) {
+	if t.epoch == 0 || t.m.replica.AnyStaged(cells) {
 		return nil
 	}
 	a := &quorum.Admission{Drop: t.dropHere}
@@ -31,7 +31,7 @@ func (t *twoPhase) admission(cells []wire.KeyedCell) *quorum.Admission {
 	}
 	a.IsLinked = t.areLinked(cells)
 	if b := &t.effects.receipts; !b.IsEmpty() {
-		if a.Term = leadership.Term(b.Term()); a.Term == 0 || b.Size() > quorum.MaxOutcomeBytes {
+		if a.Epoch = leadership.Epoch(b.Epoch()); a.Epoch == 0 || b.Size() > quorum.MaxOutcomeBytes {
 			return nil
 		}
 		a.Processes = commitpoint.Processes{}
@@ -48,7 +48,7 @@ func (t *twoPhase) admission(cells []wire.KeyedCell) *quorum.Admission {
 // leaderAwaitsOwnCopy reports whether another leader would acknowledge the writes only after this node has stored them, because it
 // waits for the invalidation of client-side caches. Its acknowledgement then cannot be their admission.
 func (t *twoPhase) leaderAwaitsOwnCopy(cells []wire.KeyedCell) bool {
-	return t.term != 0 && slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool {
+	return t.epoch != 0 && slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool {
 		l := t.leaderOf[kc.Key.Slot]
 		return l != nil && l.node != "" && t.m.quorums.IsNeededToAnnounce(kc.Key.Slot)
 	})
@@ -64,7 +64,7 @@ func (t *twoPhase) fitsOneCopy(cells []wire.KeyedCell) bool {
 // dropHere ends this node's locks. A member may have admitted their writes.
 func (t *twoPhase) dropHere() {
 	if slices.ContainsFunc(t.leaders, func(l *leader) bool { return l.node == "" }) {
-		t.m.abortPrepared(t.lease.id, true)
+		t.m.abortPrepared(t.ttls.id, true)
 	}
 }
 
@@ -97,8 +97,8 @@ func (t *twoPhase) storeOnAdmission(ctx context.Context, cells []wire.KeyedCell,
 	if !replicated.OK && t.m.storeCommitted(ctx, cells, t.opts.W) != nil { // a leader is lost: any owner will do
 		return nil, t.abandonIfUncertain(ErrUncertain)
 	}
-	// Another leader admits the writes without a tail. If this node was skipped, no takeover has waited for their quorum.
-	wasSkipped := replicated.Revoked || t.m.Leadership.Terms().IsRevoked(t.m.router.Self(), t.term)
+	// Another leader admits the writes without a tail. If this node was skipped, no failover has waited for their quorum.
+	wasSkipped := replicated.Revoked || t.m.Leadership.Epochs().IsRevoked(t.m.router.Self(), t.epoch)
 	if wasSkipped && slices.ContainsFunc(t.leaders, func(l *leader) bool { return l.node != "" && t.mayBeMissed(l) }) {
 		return nil, ErrUncertain
 	}

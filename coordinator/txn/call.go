@@ -76,7 +76,7 @@ func (p *Participant) callWithCommands(node string, m *Message) (Response, error
 		size += forward.EncodedSize(&m.Exec.Commands[i])
 	}
 	m.Exec.Unreachable = p.forwarder.UnreachableOwners(nil, &m.Exec, all, node)
-	m.Exec.HasTerms = !p.Leadership.IsNewcomer() // the stamp says what is revoked
+	m.Exec.HasEpochs = !p.Leadership.IsNewcomer() // the stamp says what is revoked
 	m.Timeout += route.TransferTime(size)
 	replies := make(chan peer.Reply, 1)
 	p.sendMessage(node, m, m.append(make([]byte, 0, 64+2*len(m.Slots)+size)), time.Now().Add(maxLockWait), func(r peer.Reply) {
@@ -109,7 +109,7 @@ func (p *Participant) callWithCommands(node string, m *Message) (Response, error
 // redeliver sends a commit or an abort once more, as soon as its leader is reachable, so that a cut link keeps no slot
 // locked. It gives up on a leader that is absent.
 func (p *Participant) redeliver(node string, m *Message) locktable.State {
-	for began := time.Now(); time.Since(began) < LockLease && !p.Leadership.IsAbsent(node); time.Sleep(route.PollInterval) {
+	for began := time.Now(); time.Since(began) < LockTTL && !p.Leadership.IsAbsent(node); time.Sleep(route.PollInterval) {
 		if !p.peers.Up(node) {
 			continue
 		}

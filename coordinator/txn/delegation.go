@@ -133,7 +133,7 @@ func (m *Manager) NewDelegated(slots []uint16, q route.Quorum) *Delegated {
 	id := receipt.ID{Origin: m.router.Self(), Time: uint64(m.replica.Timestamp()), Nonce: rand.Uint64()}
 	d := &Delegated{Request: receipt.Request{ID: id, Delegate: leader, Holders: holders, R: r, W: w}, Slot: slot}
 	if m.forwarder.GivesReceipts(q) {
-		d.Term = uint64(m.Leadership.Terms().Revoked(leader) + 1)
+		d.Epoch = uint64(m.Leadership.Epochs().Revoked(leader) + 1)
 	}
 	return d
 }

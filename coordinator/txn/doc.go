@@ -37,14 +37,14 @@
 //	full_disk.go    which transactions a full disk admits
 //	twophase.go     first phase: the leaders prepare the commands
 //	second_site.go  the keys that another site has to confirm
-//	acquire.go      takes the slot locks, in lock order; lease.go renews their leases
+//	acquire.go      takes the slot locks, in lock order; ttl.go renews their TTLs
 //	reroute.go      chooses another owner when a leader cannot prepare
 //
 // A participant is a node that leads one of the slots, or holds the commit record ([Participant]):
 //
-//	serve.go          serves the messages, grants slot locks, and expires their leases
+//	serve.go          serves the messages, grants slot locks, and expires their TTLs
 //	prepared_reads.go has reads wait for the commits of their keys
-//	leadership.go     its part in package leadership: barriers (pending.go), and the terms of locks and records
+//	leadership.go     its part in package leadership: barriers (pending.go), and the epochs of locks and records
 //	receipts.go       says what has become of a delegated request (packages commitpoint and receipt)
 //	recover.go        recovers in-doubt transactions
 //	commit_record.go  stores commit records at W nodes

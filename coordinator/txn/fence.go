@@ -12,24 +12,24 @@ import (
 // (invariant: mutual exclusion).
 
 // holdsLocks reports whether no other update can begin on the locked slots without waiting for this commit, or revoking
-// its term.
+// its epoch.
 func (t *twoPhase) holdsLocks() bool {
-	termHasEnded := t.term != t.m.Leadership.Term()
-	isHereInTerm := func(l *leader) bool { return l.node == "" && !l.lacksWitness() }
-	if termHasEnded && slices.ContainsFunc(t.leaders, isHereInTerm) {
+	epochHasEnded := t.epoch != t.m.Leadership.Epoch()
+	isHereInEpoch := func(l *leader) bool { return l.node == "" && !l.lacksProber() }
+	if epochHasEnded && slices.ContainsFunc(t.leaders, isHereInEpoch) {
 		return false
 	}
-	isSure := !termHasEnded && t.barriers == t.m.barriers.Load() && t.lease.lasts(t.leaders, commitMargin)
+	isSure := !epochHasEnded && t.barriers == t.m.barriers.Load() && t.ttls.lasts(t.leaders, commitMargin)
 	if !isSure && !t.renewLocks() {
 		return false
 	}
-	terms := t.m.Leadership.Terms()
-	isRevoked := func(l *leader) bool { return l.term != 0 && terms.IsRevoked(l.name(t.m.router), l.term) }
-	return !terms.IsRevoked(t.m.router.Self(), t.term) && !slices.ContainsFunc(t.leaders, isRevoked)
+	epochs := t.m.Leadership.Epochs()
+	isRevoked := func(l *leader) bool { return l.epoch != 0 && epochs.IsRevoked(l.name(t.m.router), l.epoch) }
+	return !epochs.IsRevoked(t.m.router.Self(), t.epoch) && !slices.ContainsFunc(t.leaders, isRevoked)
 }
 
 func (t *twoPhase) renewLocks() bool {
-	return t.lease.renew() && t.lease.lasts(t.leaders, commitMargin)
+	return t.ttls.renew() && t.ttls.lasts(t.leaders, commitMargin)
 }
 
 // storesRecordLast is the second half of rule 6. A new record that only its coordinator had would be invisible while the
@@ -39,10 +39,10 @@ func (t *twoPhase) storesRecordLast() bool {
 	return len(t.m.router.Ring().Members()) > 2 || len(t.opts.Watch) > 0 || !t.effects.receipts.IsEmpty()
 }
 
-// lacksWitness reports whether a leader has granted its locks without a term, which is only enough at W = 1.
-func (l *leader) lacksWitness() bool { return l.term == 0 }
+// lacksProber reports whether a leader has granted its locks without an epoch, which is only enough at W = 1.
+func (l *leader) lacksProber() bool { return l.epoch == 0 }
 
-// hasLateCopies reports whether a quorum may have stored the writes only after the revocation of their term.
+// hasLateCopies reports whether a quorum may have stored the writes only after the revocation of their epoch.
 func (t *twoPhase) hasLateCopies(r *quorum.Replicated) bool {
 	return r.Revoked || !r.OK || slices.ContainsFunc(t.leaders, func(l *leader) bool { return l.late.Load() })
 }
@@ -52,7 +52,7 @@ func (t *twoPhase) mayBeMissed(l *leader) bool {
 	if len(l.writes) == 0 {
 		return false
 	}
-	question := leadership.Confirm{Slots: leadership.SlotsOf(ownCommit(l.writes).slots), Term: t.term}
+	question := leadership.Confirm{Slots: leadership.SlotsOf(ownCommit(l.writes).slots), Epoch: t.epoch}
 	if l.node == "" { // its reads may rest on leases, which only this verifies
 		question.Slots = leadership.SlotsOf(l.slots)
 	}
@@ -73,12 +73,12 @@ func (t *twoPhase) hasCommittedAt(l *leader) bool {
 }
 
 // abandonIfUncertain returns the error of a commit that has failed. If the commit may yet take effect, it revokes the
-// term: no barrier waits for it any more. The leaders resolve the transaction when its leases expire, and this node at once.
+// epoch: no barrier waits for it any more. The leaders resolve the transaction when its TTLs expire, and this node at once.
 func (t *twoPhase) abandonIfUncertain(err error) error {
 	if err == ErrUncertain {
-		t.m.quorums.Abandon(t.term)
-		t.lease.stop()
-		t.m.locks.expireLease(t.lease.id)
+		t.m.quorums.Abandon(t.epoch)
+		t.ttls.stop()
+		t.m.locks.expireLock(t.ttls.id)
 	}
 	return err
 }

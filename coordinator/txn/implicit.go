@@ -154,15 +154,15 @@ func findLimit(calls []*command.Call) error {
 	return nil
 }
 
-// queueLease returns how long a lock request keeps its place if its coordinator does not ask again.
-func (m *Message) queueLease() time.Duration {
+// queueTTL returns how long a lock request keeps its place if its coordinator does not ask again.
+func (m *Message) queueTTL() time.Duration {
 	if m.implicit && m.Mark <= 1 { // it holds no lock here yet
 		return lockWait + peer.SuspectAfter
 	}
-	return LockLease
+	return LockTTL
 }
 
-// watchCoordinator ends a transaction once a witness misses its coordinator too. That is safe at any time: see
+// watchCoordinator ends a transaction once a prober misses its coordinator too. That is safe at any time: see
 // rule 8 of package leadership.
 func (p *Participant) watchCoordinator(id wire.TxnID, l *lockHolder) {
 	if !p.router.Status(l.coordinator).IsSuspected() {

@@ -16,10 +16,10 @@ func FuzzStamps(f *testing.F) {
 	f.Add(uint64(0), uint64(0), uint64(0), true)
 	f.Add(uint64(1), uint64(2), uint64(0), false)
 	f.Add(uint64(math.MaxUint64), uint64(1<<40), uint64(300), true)
-	f.Fuzz(func(t *testing.T, start, term, revoked uint64, optional bool) {
+	f.Fuzz(func(t *testing.T, start, epoch, revoked uint64, optional bool) {
 		var stamp leadership.Stamp
 		if start != 0 {
-			stamp = leadership.Stamp{Start: start, Term: leadership.Term(term), Revoked: leadership.Term(revoked)}
+			stamp = leadership.Stamp{Start: start, Epoch: leadership.Epoch(epoch), Revoked: leadership.Epoch(revoked)}
 		}
 		for _, kind := range []MessageKind{MsgTryLock, msgLockFree, MsgCommit, MsgAbort} {
 			m := Message{Kind: kind, Mark: 3, Slots: []uint16{9, 7}, forWorkspace: optional, asksDisk: optional, stamp: stamp}
@@ -33,13 +33,13 @@ func FuzzStamps(f *testing.F) {
 			}
 		}
 		for _, state := range []locktable.State{locktable.Granted, locktable.Lost, stateCommitted} {
-			r := Response{State: state, stamp: stamp, term: stamp.Term / 2, sendsDisk: optional, forWorkspace: optional}
+			r := Response{State: state, stamp: stamp, epoch: stamp.Epoch / 2, sendsDisk: optional, forWorkspace: optional}
 			body := r.append(nil, new(forward.Exec))
 			got, err := DecodeResponse(body, new(forward.Exec))
-			if err != nil || got.stamp != stamp || got.term != r.term || got.State != state {
+			if err != nil || got.stamp != stamp || got.epoch != r.epoch || got.State != state {
 				t.Errorf("%+v becomes %+v, %v", r, got, err)
 			}
-			if start == 0 && body[0] == byte(stateWithTerm) {
+			if start == 0 && body[0] == byte(stateWithEpoch) {
 				t.Errorf("a response without a stamp is %x", body)
 			}
 		}
@@ -63,7 +63,7 @@ func TestRetiredMessagesAreRefused(t *testing.T) {
 
 func TestTruncatedStamps(t *testing.T) {
 	t.Parallel()
-	stamp := leadership.Stamp{Start: 1 << 60, Term: 300, Revoked: 200}
+	stamp := leadership.Stamp{Start: 1 << 60, Epoch: 300, Revoked: 200}
 	message := (&Message{Kind: MsgCommit, stamp: stamp}).append(nil)
 	for n := range message {
 		m, err := DecodeMessage(message[:n])
@@ -71,7 +71,7 @@ func TestTruncatedStamps(t *testing.T) {
 			t.Errorf("%d of %d bytes are the message %+v", n, len(message), m)
 		}
 	}
-	response := (&Response{State: locktable.Lost, stamp: stamp, term: 300}).append(nil, new(forward.Exec))
+	response := (&Response{State: locktable.Lost, stamp: stamp, epoch: 300}).append(nil, new(forward.Exec))
 	for n := range response {
 		r, err := DecodeResponse(response[:n], new(forward.Exec))
 		if err == nil {

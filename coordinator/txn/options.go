@@ -144,7 +144,7 @@ type Options struct {
 	// Guard judges the replies to the calls of [Txn.Finish] under their locks. Its error aborts the transaction.
 	Guard func() error
 
-	// Flush is set if the transaction may flush databases. It then always has a commit record, so that a takeover decides it for good.
+	// Flush is set if the transaction may flush databases. It then always has a commit record, so that a failover decides it for good.
 	Flush Flush
 	// FinishesFlush is as in [quorum.Write].
 	FinishesFlush bool

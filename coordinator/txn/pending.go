@@ -18,7 +18,7 @@ type pendingCommits struct {
 
 // pendingCommit is a commit that this node coordinates or resolves, or another node's record that it is storing.
 type pendingCommit struct {
-	by    leadership.NodeTerm // of that other node; zero: the commit is this node's
+	by    leadership.NodeEpoch // of that other node; zero: the commit is this node's
 	slots []uint16
 	done  chan struct{}
 }

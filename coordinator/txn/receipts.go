@@ -138,7 +138,7 @@ func (p *Participant) ServeReceipt(ctx context.Context, body []byte) []byte {
 // commit in doubt, also those of the delegate's own clients.
 func (p *Participant) AwaitDelegate(ctx context.Context, r *receipt.Request) bool {
 	switch s := p.router.Status(r.Delegate); {
-	case s.Service == outlier.Resigned, s.Contact == route.Gone && p.countReachable() == 1: // there is no witness
+	case s.Service == outlier.Resigned, s.Contact == route.Gone && p.countReachable() == 1: // there is no prober
 		return true
 	case !s.IsReachable(): // a reset connection looks like the end of a process
 		return p.Leadership.IsAbsent(r.Delegate)
@@ -173,7 +173,7 @@ func (p *Participant) findReceipt(r *receipt.Request) receipt.Finding {
 // or in a record.
 func (p *Participant) AskHolders(ctx context.Context, r *receipt.Request) receipt.Finding {
 	inCopies := receipt.Finding{Verdict: receipt.Fenced}
-	if r.Term != 0 {
+	if r.Epoch != 0 {
 		inCopies = p.settleCopies(r)
 	}
 	if inCopies.Verdict == receipt.Committed {
@@ -191,7 +191,7 @@ func requestIDOf(id receipt.ID) commitpoint.RequestID {
 
 // settleCopies is rule 11 of package commitpoint, for a request whose holders are its named processes.
 func (p *Participant) settleCopies(r *receipt.Request) receipt.Finding {
-	d := quorum.Doubt{Leader: r.Delegate, Request: commitpoint.Request{ID: requestIDOf(r.ID), Term: leadership.Term(r.Term)}}
+	d := quorum.Doubt{Leader: r.Delegate, Request: commitpoint.Request{ID: requestIDOf(r.ID), Epoch: leadership.Epoch(r.Epoch)}}
 	for _, h := range r.Holders {
 		d.Nodes, d.Request.Processes = append(d.Nodes, h.Name), d.Request.Processes.With(commitpoint.ProcessOf(h.Name, h.Start))
 	}

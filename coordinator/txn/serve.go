@@ -48,7 +48,7 @@ func (p *Participant) ServeTxn(node string, body []byte, stale bool, from route.
 			p.Leadership.Hear(node, m.stamp)
 			answer := p.handleMessage(node, m)
 			if m.stamp.Start != 0 {
-				answer.stamp = p.Leadership.Terms().StampFor(node)
+				answer.stamp = p.Leadership.Epochs().StampFor(node)
 			}
 			from.Reply(answer.append(nil, &m.Exec))
 		})
@@ -65,7 +65,7 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 		if contact := p.router.Status(node).Contact; contact == route.Paused || contact == route.Silent {
 			return Response{State: locktable.Waiting} // a coordinator that sends but no longer hears must not keep its locks
 		}
-		return Response{State: p.renewLease(m.ID, m.Refusal)}
+		return Response{State: p.renewTTL(m.ID, m.Refusal)}
 	case msgFindRecord:
 		return Response{Writes: p.localRecord(m.ID)}
 	case msgRecover:
@@ -106,7 +106,7 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 		l.firstPrepare.CompareAndSwap(0, p.replica.Now())
 		l.FreezeTime()
 	}
-	a.term, a.forWorkspace, a.sendsDisk, a.disk = l.Tenure.Term, m.forWorkspace, m.asksDisk, p.reportDisk(l)
+	a.epoch, a.forWorkspace, a.sendsDisk, a.disk = l.Tenure.Epoch, m.forWorkspace, m.asksDisk, p.reportDisk(l)
 	if mayMint {
 		a.minter = p.replica.Minter()
 	}
@@ -122,14 +122,14 @@ func (p *Participant) Run(ctx context.Context) {
 	recovery.Wait()
 }
 
-// drainLocks runs at shutdown. It grants no new locks, gives the holders one lease to finish,
+// drainLocks runs at shutdown. It grants no new locks, gives the holders one TTL to finish,
 // and aborts the rest as in doubt.
 func (p *Participant) drainLocks() {
 	t := p.locks
 	t.mu.Lock()
 	t.draining = true
 	t.mu.Unlock()
-	for began := time.Now(); t.held.Load() > 0 && time.Since(began) < LockLease; {
+	for began := time.Now(); t.held.Load() > 0 && time.Since(began) < LockTTL; {
 		time.Sleep(route.PollInterval)
 	}
 	for range 2 { // a job's write may wait for a lock, and an abort may wait for a job's prepare
@@ -159,7 +159,7 @@ func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHol
 		a.notFree = slices.DeleteFunc(slices.Clone(m.Slots), isFree)
 		m.Slots = slices.DeleteFunc(slices.Clone(m.Slots), func(slot uint16) bool { return !isFree(slot) })
 	}
-	state := t.table.Acquire(m.ID, m.Slots, m.Kind == MsgContinue, time.Now().Add(m.queueLease()), func() { woken <- struct{}{} })
+	state := t.table.Acquire(m.ID, m.Slots, m.Kind == MsgContinue, time.Now().Add(m.queueTTL()), func() { woken <- struct{}{} })
 	if state == locktable.Waiting && m.Kind == MsgTryLock {
 		t.table.Release(m.ID)
 		t.mu.Unlock()
@@ -167,7 +167,7 @@ func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHol
 	}
 	if !t.checkScheduled {
 		t.checkScheduled = true
-		time.AfterFunc(leaseCheckInterval, p.expireLeases)
+		time.AfterFunc(ttlCheckInterval, p.expireLocks)
 	}
 	t.mu.Unlock()
 	if state == locktable.Waiting {
@@ -188,7 +188,7 @@ func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHol
 	switch {
 	case t.isReleased(m.ID), l != nil && (l.ending || l.resolving):
 		return nil, locktable.Lost
-	case t.table.Acquire(m.ID, nil, true, time.Now().Add(LockLease), nil) != locktable.Granted: // it has expired since the grant
+	case t.table.Acquire(m.ID, nil, true, time.Now().Add(LockTTL), nil) != locktable.Granted: // it has expired since the grant
 		return nil, locktable.Lost
 	case l != nil && l.preparing:
 		return nil, locktable.Waiting // a duplicate, or a poll by callWithCommands
@@ -207,16 +207,16 @@ func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHol
 	return l, state
 }
 
-// expireLeases drops the waiters whose leases have expired, and resolves such lock holders. It does not wait for
-// the lease of a coordinator whose process has ended.
-func (p *Participant) expireLeases() {
+// expireLocks drops the waiters whose TTLs have expired, and resolves such lock holders. It does not wait for
+// the TTL of a coordinator whose process has ended.
+func (p *Participant) expireLocks() {
 	t := p.locks
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.checkScheduled = !t.closed && t.table.Len() > 0; !t.checkScheduled {
 		return
 	}
-	time.AfterFunc(leaseCheckInterval, p.expireLeases)
+	time.AfterFunc(ttlCheckInterval, p.expireLocks)
 	for _, id := range t.table.Expired(time.Now()) {
 		l := t.holders[id]
 		if l == nil {

@@ -21,7 +21,7 @@ func yieldKeys(kind uint8, body []byte, yield func(Key) bool) {
 	switch kind {
 	case peer.KindApply, peer.KindShip:
 		r.Byte() // flags
-	case peer.KindCommitRecord, peer.KindRecordInTerm:
+	case peer.KindCommitRecord, peer.KindRecordInEpoch:
 		r.Take(len(TxnID{}) + 1)
 	case peer.KindHint:
 		r.Byte()

@@ -15,7 +15,7 @@ import (
 // that differ.
 //
 //	request  flags 1 (1: without values, 2: of a fallback, 4: of collections, 8: with leaves, 16: with clock, 64: ordered),
-//	         with flag 128: a revoked term (terms.go), n, n × (key, digest 8; with flag 8: leaf 8;
+//	         with flag 128: a revoked epoch (epochs.go), n, n × (key, digest 8; with flag 8: leaf 8;
 //	         with flag 4: 32 for Exchange, 48 for ForCommand; names n, n × bytes; bytes observed)
 //	answer   n, n × (status 1, and if it is Found: cell; if it is Delta: cell, bytes observed;
 //	         with flag 64: age in µs; with flag 16: Unix ms)
@@ -164,7 +164,7 @@ type ReadRequest struct {
 	reader
 	Stripped    bool
 	Order       Order
-	Terms       ReadTerms
+	Epochs      ReadEpochs
 	collections bool
 	leaves      bool
 	n           int // queries not yet read
@@ -178,7 +178,7 @@ func ParseRead(body []byte) ReadRequest {
 	q.Order = Order(flags) & WithClock
 	q.Check(q.Order != flagClock)
 	if flags&flagRevoked != 0 {
-		q.Terms = ReadTerms{Own: q.Uint(), Revoked: q.Uint()}
+		q.Epochs = ReadEpochs{Own: q.Uint(), Revoked: q.Uint()}
 	}
 	q.Stripped, q.collections, q.leaves = flags&flagStripped != 0, flags&flagCollections != 0, flags&flagLeaves != 0
 	q.n = q.Count(minQueryBytes)

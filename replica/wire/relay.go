@@ -64,7 +64,7 @@ func mayRelay(kind uint8) bool {
 	switch kind {
 	case peer.KindRead, peer.KindScan, peer.KindRows, peer.KindCount, peer.KindApply, peer.KindHint, peer.KindProbe,
 		peer.KindExec, peer.KindChunk, peer.KindDelegate, peer.KindWait, peer.KindWake, peer.KindSnapshot,
-		peer.KindTxn, peer.KindCommitRecord, peer.KindRecordInTerm, peer.KindLeadership, peer.KindReceipt,
+		peer.KindTxn, peer.KindCommitRecord, peer.KindRecordInEpoch, peer.KindLeadership, peer.KindReceipt,
 		peer.KindVerify, peer.KindLeaves, peer.KindOrdered, peer.KindDatabaseLock, peer.KindSettle, peer.KindProgress:
 		return true
 	}

@@ -24,7 +24,7 @@ func FuzzMessages(f *testing.F) {
 		f.Errorf("%+v is read as %+v", full, got)
 	}
 	f.Add(full.encode())
-	full.Hot.Term = 300
+	full.Hot.Epoch = 300
 	if got, ok := DecodeRequest(full.encode()); !ok || !reflect.DeepEqual(got, full) {
 		f.Errorf("%+v is read as %+v", full, got)
 	}

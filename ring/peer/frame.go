@@ -77,7 +77,7 @@ func appendHeader(dst []byte, f frame) []byte {
 // sharesBody reports whether a frame is written from its caller's memory. Replication sends one body to
 // several nodes, and a copy for each of them would multiply the memory that a large write takes.
 func (f *frame) sharesBody() bool {
-	return len(f.body) > pageSize && f.typ == frameRequest && (f.kind == KindApply || f.kind == KindCommitRecord || f.kind == KindRecordInTerm)
+	return len(f.body) > pageSize && f.typ == frameRequest && (f.kind == KindApply || f.kind == KindCommitRecord || f.kind == KindRecordInEpoch)
 }
 
 // segment is a run of frames. If the last one shares its body, frames ends with that frame's header.

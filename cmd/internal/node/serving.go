@@ -29,7 +29,7 @@ func (n *Node) serveRESP(ctx context.Context) error {
 	if n.mesh.AwaitPeers(ctx, n.cfg.Timeout); n.membership.Expelled() {
 		return nil
 	}
-	n.coordinator.Leadership.StartTakeover()
+	n.coordinator.Leadership.StartFailover()
 	n.coordinator.Recover()
 	n.phase.Serving.Store(true)
 	n.deps.Notify(daemon.SdNotifyReady)

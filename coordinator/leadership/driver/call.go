@@ -13,7 +13,7 @@ import (
 // carries a grant. The failure detector suspects a silent peer much earlier.
 const callTimeout = wire.MaxBusy / 2
 
-// Serve answers a peer.KindLeadership request. It never blocks. An empty request is a witness's probe.
+// Serve answers a peer.KindLeadership request. It never blocks. An empty request is a prober's probe.
 func (n *Node) Serve(from string, body []byte, to route.Answerer) {
 	if len(body) == 0 {
 		to.Reply(nil)
@@ -48,7 +48,7 @@ func (n *Node) receive(from string, m leadership.Message, reply func(leadership.
 func (n *Node) isEarly(from string, m leadership.Message) bool {
 	switch m.Kind {
 	case leadership.KindRequest:
-		return n.hasResigned(from) // until this node hears that it is back, it would revoke its term again
+		return n.hasResigned(from) // until this node hears that it is back, it would revoke its epoch again
 	case leadership.KindLease:
 		return n.leaderless.areRecent(n.replica.Uptime())
 	case leadership.KindBarrier:
@@ -73,7 +73,7 @@ func (n *Node) send(s leadership.Send) {
 	}
 	via := n.router.RelayTo(s.To)
 	isSkipped := func() bool {
-		return s.Kind != leadership.KindWitness && s.Kind != leadership.KindConfirm && n.hasResigned(s.To)
+		return s.Kind != leadership.KindProber && s.Kind != leadership.KindConfirm && n.hasResigned(s.To)
 	}
 	isLost := func() bool { return isSkipped() || n.router.RelayTo(s.To) != via || via == "" && n.isSuspected(s.To) }
 	failed := func() {
@@ -81,7 +81,7 @@ func (n *Node) send(s leadership.Send) {
 		case isSkipped():
 			n.Step(leadership.PeerResigned{Node: s.To})
 		case !n.router.Direct().Up(s.To) && !n.awaitsConnection(s.To):
-			n.Step(leadership.Unanswered{Round: s.Round, From: s.To, Witnesses: n.witnessesOf(s.To)})
+			n.Step(leadership.Unanswered{Round: s.Round, From: s.To, Probers: n.probersOf(s.To)})
 		default: // it is busy, or the connection is just being made or breaking
 			time.AfterFunc(route.PollInterval, func() { answered(leadership.Answer{}) })
 		}

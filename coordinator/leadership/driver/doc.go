@@ -4,7 +4,7 @@
 //	lead.go         what commands call: Lead for updates, and Order for reads and blind writes
 //	usual_slots.go  claims many slots at once
 //	lease.go        asks for promises, and keeps those of this node
-//	verify.go       asks whether a term is revoked
+//	verify.go       asks whether an epoch is revoked
 //	gate.go         lets them into the slots that this node leads, without a lock
 //	call.go         sends and serves the messages
 //	watch.go        follows the ring and the failure detector

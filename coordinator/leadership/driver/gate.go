@@ -13,7 +13,7 @@ type gate struct {
 	// slots has one word for each slot. From the lowest bit: the commands under way, the flags, and when the slot was
 	// last opened or closed.
 	slots    [ring.Slots]atomic.Uint64
-	updated  [ring.Slots]atomic.Uint64 // the latest epoch in which an update has begun
+	updated  [ring.Slots]atomic.Uint64 // the latest revision in which an update has begun
 	closedAt atomic.Int64              // the slots that were opened up to this time are closed
 	last     int64                     // the latest result of nextTime
 }
@@ -55,7 +55,7 @@ func (g *gate) enter(slot uint16) bool {
 	}
 }
 
-// enterAnyway begins a command on slots that may be closed. Rivals wait for it all the same.
+// enterAnyway begins a command on slots that may be closed. Contenders wait for it all the same.
 func (g *gate) enterAnyway(slots []uint16) {
 	for _, slot := range slots {
 		g.slots[slot].Add(1)
@@ -116,10 +116,10 @@ func (g *gate) takeCommitted(slots []uint16) (some bool) {
 	return some
 }
 
-func (g *gate) markUpdated(slots []uint16, epoch uint64) {
+func (g *gate) markUpdated(slots []uint16, revision uint64) {
 	for _, slot := range slots {
-		for was := g.updated[slot].Load(); was < epoch; was = g.updated[slot].Load() {
-			g.updated[slot].CompareAndSwap(was, epoch)
+		for was := g.updated[slot].Load(); was < revision; was = g.updated[slot].Load() {
+			g.updated[slot].CompareAndSwap(was, revision)
 		}
 	}
 }

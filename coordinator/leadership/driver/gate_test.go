@@ -49,12 +49,12 @@ func TestClosedGateKeepsCommandsAndMarks(t *testing.T) {
 	if !first || second {
 		t.Errorf("committed: %t, and then %t", first, second)
 	}
-	if epoch := g.updated[7].Load(); epoch != 5 {
-		t.Errorf("the epoch has gone back to %d", epoch)
+	if revision := g.updated[7].Load(); revision != 5 {
+		t.Errorf("the revision has gone back to %d", revision)
 	}
 }
 
-// Once a closed slot is idle, a rival may lead it. So no command may be inside until it opens again.
+// Once a closed slot is idle, a contender may lead it. So no command may be inside until it opens again.
 func TestDrainedGateAdmitsNobody(t *testing.T) {
 	t.Parallel()
 	g, slots := new(gate), []uint16{7}

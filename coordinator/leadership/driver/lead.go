@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// Patience is for how long a command tries to get its slots from rivals that are busy, or hold locks.
+	// Patience is for how long a command tries to get its slots from contenders that are busy, or hold locks.
 	Patience = wire.MaxBusy / 2
 	// QueueWait is how long a node keeps a peer waiting for a grant, a barrier or a recovery.
 	QueueWait = 100 * time.Millisecond
@@ -19,26 +19,26 @@ const (
 
 // Tenure is a command's hold on its slots, until [Node.Release].
 type Tenure struct {
-	// Term is that in which this node leads the slots. With 0 it does not, and the command runs without order.
-	Term leadership.Term
+	// Epoch is that in which this node leads the slots. With 0 it does not, and the command runs without order.
+	Epoch leadership.Epoch
 }
 
 // Lead makes this node the only one that updates some slots. It tries again for as long as its patience lasts, and
-// then fails with route.ErrBusy. A node that has no witness gets a Tenure without a term, which is enough at W = 1.
+// then fails with route.ErrBusy. A node that has no prober gets a Tenure without an epoch, which is enough at W = 1.
 func (n *Node) Lead(slots []uint16, patience time.Duration) (Tenure, error) {
 	t, result := n.acquire(slots, patience)
 	switch result {
 	case leadership.Retry:
 		return t, route.ErrBusy
-	case leadership.NoWitness:
+	case leadership.NoProber:
 		return n.enterAnyway(slots), nil
 	}
-	n.gate.markUpdated(slots, n.Terms().Epoch)
+	n.gate.markUpdated(slots, n.Epochs().Revision)
 	return t, nil
 }
 
 // EnterOrder is Lead for reads and blind writes, which keep the order of the slot's other commands (invariant: linearizability).
-// With bypass, or without a witness, they go ahead without a term.
+// With bypass, or without a prober, they go ahead without an epoch.
 func (n *Node) EnterOrder(slots []uint16, bypass bool) (Tenure, error) {
 	if t, ok := n.enter(slots); ok {
 		return t, nil
@@ -55,7 +55,7 @@ func (n *Node) EnterOrder(slots []uint16, bypass bool) (Tenure, error) {
 		switch t, result := n.acquire(slots, QueueWait); result {
 		case leadership.OK:
 			return t, nil
-		case leadership.NoWitness:
+		case leadership.NoProber:
 			bypass = true
 		}
 	}
@@ -73,7 +73,7 @@ func (n *Node) Release(slots []uint16) {
 // NoteCommit records that a transaction commits under its Tenure, while another node sends the copies.
 func (n *Node) NoteCommit(slots []uint16) { n.gate.markCommitted(slots) }
 
-// Confirm returns the slots on which a rival may have missed an update: see [leadership.Confirm].
+// Confirm returns the slots on which a contender may have missed an update: see [leadership.Confirm].
 func (n *Node) Confirm(c leadership.Confirm) leadership.Slots {
 	began := time.Now()
 	isLate := func() bool { return time.Since(began) >= Patience }
@@ -84,42 +84,42 @@ func (n *Node) Confirm(c leadership.Confirm) leadership.Slots {
 		if o.Result == leadership.OK {
 			return o.Slots
 		}
-		if o.Result == leadership.NoWitness && n.isAlone() && !n.router.AnyMayBePaused() {
+		if o.Result == leadership.NoProber && n.isAlone() && !n.router.AnyMayBePaused() {
 			break
 		}
 	}
 	return c.Slots
 }
 
-// StartTakeover is FinishTakeover without the wait. Its barrier tells a node that has just started what is revoked.
-func (n *Node) StartTakeover() {
+// StartFailover is FinishFailover without the wait. Its barrier tells a node that has just started what is revoked.
+func (n *Node) StartFailover() {
 	n.refresh()
 	n.Step(leadership.Acquire{})
 }
 
-// FinishTakeover runs the takeover that is due, if there is one, so that no client has to wait for it.
-func (n *Node) FinishTakeover() {
+// FinishFailover runs the failover that is due, if there is one, so that no client has to wait for it.
+func (n *Node) FinishFailover() {
 	began := time.Now()
-	n.runTakeover(func() bool { return time.Since(began) >= Patience })
+	n.runFailover(func() bool { return time.Since(began) >= Patience })
 }
 
-// Depose reports whether a peer is absent, and all other members have revoked its terms. It tries until some time.
+// Depose reports whether a peer is absent, and all other members have revoked its epochs. It tries until some time.
 func (n *Node) Depose(node string, until time.Time) bool {
 	id := n.newID()
 	isLate := func() bool { return !time.Now().Before(until) }
 	return n.IsAbsent(node) && n.await(id, leadership.Depose{ID: id, Node: node}, nil, isLate).Result == leadership.OK
 }
 
-func (n *Node) runTakeover(giveUp func() bool) leadership.Result {
+func (n *Node) runFailover(giveUp func() bool) leadership.Result {
 	n.refresh()
 	id := n.newID()
 	return n.await(id, leadership.Acquire{ID: id}, nil, giveUp).Result
 }
 
-// enter begins a command if this node leads its slots. It reads the term first: a new one closes all slots before it
-// is published, so a command never gets a later term than its slots have.
+// enter begins a command if this node leads its slots. It reads the epoch first: a new one closes all slots before it
+// is published, so a command never gets a later epoch than its slots have.
 func (n *Node) enter(slots []uint16) (Tenure, bool) {
-	t := Tenure{Term: n.Term()}
+	t := Tenure{Epoch: n.Epoch()}
 	for i, slot := range slots {
 		if !n.gate.enter(slot) {
 			n.Release(slots[:i])
@@ -148,9 +148,9 @@ func (n *Node) acquire(slots []uint16, patience time.Duration) (Tenure, leadersh
 	for time.Since(began) < patience && !mustStop() {
 		claim.ID = n.newID()
 		switch o := n.await(claim.ID, claim, slots, mustStop); {
-		case o.Result == leadership.OK, o.Result == leadership.NoWitness && n.isAlone():
+		case o.Result == leadership.OK, o.Result == leadership.NoProber && n.isAlone():
 			return o.tenure, o.Result
-		case o.Result == leadership.NoWitness:
+		case o.Result == leadership.NoProber:
 			time.Sleep(route.PollInterval)
 		default:
 			time.Sleep(retryPause)

@@ -10,13 +10,13 @@ import (
 
 func TestDeposeRevokesAnAbsentLeaderAtAllMembers(t *testing.T) {
 	withThreeNodes(t, func(t *testing.T, a, b, c *rigNode) {
-		term := a.lead(t)
-		if b.Depose("A", time.Now().Add(time.Second)) || b.Terms().IsRevoked("A", term) {
+		epoch := a.lead(t)
+		if b.Depose("A", time.Now().Add(time.Second)) || b.Epochs().IsRevoked("A", epoch) {
 			t.Fatal("a leader that is well is deposed")
 		}
 		a.isDown.Store(true)
-		if !b.Depose("A", time.Now().Add(time.Second)) || !b.Terms().IsRevoked("A", term) || !c.Terms().IsRevoked("A", term) {
-			t.Fatal("the term is not revoked")
+		if !b.Depose("A", time.Now().Add(time.Second)) || !b.Epochs().IsRevoked("A", epoch) || !c.Epochs().IsRevoked("A", epoch) {
+			t.Fatal("the epoch is not revoked")
 		}
 		if b.gate.leads(0) {
 			t.Error("it has claimed the slot")
@@ -25,11 +25,11 @@ func TestDeposeRevokesAnAbsentLeaderAtAllMembers(t *testing.T) {
 }
 
 // Rule 9 of package commitpoint: the origin may be the node that fails.
-func TestDeposeNeedsAWitness(t *testing.T) {
+func TestDeposeNeedsAProber(t *testing.T) {
 	withThreeNodes(t, func(t *testing.T, a, b, _ *rigNode) {
-		term := a.lead(t)
+		epoch := a.lead(t)
 		b.isDown.Store(true)
-		if b.Depose("A", time.Now().Add(time.Second)) || b.Terms().IsRevoked("A", term) {
+		if b.Depose("A", time.Now().Add(time.Second)) || b.Epochs().IsRevoked("A", epoch) {
 			t.Error("an isolated node has deposed its leader")
 		}
 	})
@@ -51,24 +51,24 @@ func TestDeposeGivesUpOnABusyMember(t *testing.T) {
 	})
 }
 
-// The host drops the writes that it holds in a revoked term, whoever has revoked that.
-func TestHostHearsOfEachRevocationOfItsTerms(t *testing.T) {
+// The host drops the writes that it holds in a revoked epoch, whoever has revoked that.
+func TestHostHearsOfEachRevocationOfItsEpochs(t *testing.T) {
 	withThreeNodes(t, func(t *testing.T, a, _, _ *rigNode) {
 		for i, step := range []struct {
 			event   leadership.Event
 			revoked uint64
 			calls   int32
 		}{
-			{leadership.EndTerm{}, 0, 0},
-			{leadership.Revoke{NodeTerm: leadership.NodeTerm{Node: "B", Term: 1}}, 0, 0},
-			{leadership.Abandon{Term: 1}, 1, 1},
-			{leadership.Drop{Term: 1}, 2, 2},
-			{leadership.Drop{Term: 2}, 2, 2},
+			{leadership.EndEpoch{}, 0, 0},
+			{leadership.Revoke{NodeEpoch: leadership.NodeEpoch{Node: "B", Epoch: 1}}, 0, 0},
+			{leadership.Abandon{Epoch: 1}, 1, 1},
+			{leadership.Drop{Epoch: 1}, 2, 2},
+			{leadership.Drop{Epoch: 2}, 2, 2},
 			{leadership.Heard{From: "B", Stamp: leadership.Stamp{Revoked: 5}}, 5, 3},
-			{leadership.EndTerm{}, 5, 3},
+			{leadership.EndEpoch{}, 5, 3},
 		} {
 			if a.Step(step.event); a.revoked.Load() != step.revoked || a.revocations.Load() != step.calls {
-				t.Errorf("after step %d: term %d, in %d calls", i, a.revoked.Load(), a.revocations.Load())
+				t.Errorf("after step %d: epoch %d, in %d calls", i, a.revoked.Load(), a.revocations.Load())
 			}
 		}
 	})

@@ -18,7 +18,7 @@ const (
 	// bounds. So its further writes of that kind wait for no holder.
 	minRefusal = 5 * time.Second
 	maxRefusal = 10 * time.Minute
-	// releasePatience is how long a write waits for a holder before it has the holder's term revoked.
+	// releasePatience is how long a write waits for a holder before it has the holder's epoch revoked.
 	releasePatience = 100 * time.Millisecond
 	// releaseTries is how often a release must have failed before writes stop waiting for it. With the time alone, a pause
 	// of this process would be enough.
@@ -42,11 +42,11 @@ func (w *leaderlessWrites) areRecent(now time.Duration) bool {
 // NoteLeaderlessWrite records that a client has chosen to write around a slot's first owner.
 func (n *Node) NoteLeaderlessWrite() { n.leaderless.note(n.replica.Uptime()) }
 
-// RequestLease asks for the promises of some owners, as far as they are well, and returns the terms that show who has made one.
-func (n *Node) RequestLease(ctx context.Context, owners []string) *leadership.Terms {
+// RequestLease asks for the promises of some owners, as far as they are well, and returns the epochs that show who has made one.
+func (n *Node) RequestLease(ctx context.Context, owners []string) *leadership.Epochs {
 	n.refresh()
 	var asking sync.WaitGroup
-	for _, node := range n.Terms().MissingPromises(owners) {
+	for _, node := range n.Epochs().MissingPromises(owners) {
 		if id := n.newID(); !n.router.Status(node).IsFailing() {
 			asking.Go(func() {
 				n.await(id, leadership.RequestLease{ID: id, Node: node}, nil, func() bool { return ctx.Err() != nil })
@@ -54,7 +54,7 @@ func (n *Node) RequestLease(ctx context.Context, owners []string) *leadership.Te
 		}
 	}
 	asking.Wait()
-	return n.Terms()
+	return n.Epochs()
 }
 
 // Leads reports whether a slot is open to this node's updates.
@@ -70,16 +70,16 @@ func (n *Node) LeaseHolder(slot uint16) string {
 	if n.seen.ring.Load() != r {
 		n.refresh()
 	}
-	terms, owners := n.Terms(), r.Lookup(slot).Owners
+	epochs, owners := n.Epochs(), r.Lookup(slot).Owners
 	if slices.Index(owners, n.router.Self()) == 0 && n.gate.leads(slot) { // its claim has ended the leases of earlier rings
 		return ""
 	}
 	for i, owner := range owners {
-		switch terms.ObligationTo(owner, i == 0) {
+		switch epochs.ObligationTo(owner, i == 0) {
 		case leadership.MustRelease:
 			return owner
 		case leadership.MustMark:
-			n.gate.markUpdated([]uint16{slot}, terms.Epoch)
+			n.gate.markUpdated([]uint16{slot}, epochs.Revision)
 		}
 	}
 	return ""
@@ -88,7 +88,7 @@ func (n *Node) LeaseHolder(slot uint16) string {
 // release is one run of EndLease.
 type release struct {
 	over      chan struct{} // is closed once nobody is to wait for it
-	isAwaited atomic.Bool   // else it is tried once, and revokes no term
+	isAwaited atomic.Bool   // else it is tried once, and revokes no epoch
 	failed    atomic.Bool
 }
 
@@ -131,7 +131,7 @@ func (n *Node) tryRelease(holder string, r *release) bool {
 		began := time.Now()
 		return n.await(id, e, nil, func() bool { return n.stopped.Load() || time.Since(began) >= patience }).Result == leadership.OK
 	}
-	isOver := func() bool { return n.Terms().ObligationTo(holder, true) == leadership.Free } // a late answer has come
+	isOver := func() bool { return n.Epochs().ObligationTo(holder, true) == leadership.Free } // a late answer has come
 	id := n.newID()
 	if isOver() || succeeds(id, leadership.Release{ID: id, Holder: holder}, releasePatience) || isOver() {
 		return true
@@ -144,9 +144,9 @@ func (n *Node) tryRelease(holder string, r *release) bool {
 // releaseStalePromises spares later writes the wait for a holder, while that can be reached. It keeps only the promises
 // that this process has made to nodes that lead their slots, which a slow one does not.
 func (n *Node) releaseStalePromises() {
-	terms := n.Terms()
-	for _, node := range slices.DeleteFunc(n.otherMembers(), terms.IsAbsent) {
-		if n.router.Direct().Up(node) && terms.ObligationTo(node, n.router.Status(node).Slow) != leadership.Free {
+	epochs := n.Epochs()
+	for _, node := range slices.DeleteFunc(n.otherMembers(), epochs.IsAbsent) {
+		if n.router.Direct().Up(node) && epochs.ObligationTo(node, n.router.Status(node).Slow) != leadership.Free {
 			n.EndLease(node)
 		}
 	}

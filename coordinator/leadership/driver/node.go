@@ -21,16 +21,16 @@ type Host interface {
 	RecoverRecords(within time.Duration) leadership.Slots
 	// CatchUpClock comes before this node judges expiries in another's place.
 	CatchUpClock()
-	// Revoked says that this node's terms are revoked up to one. It must not block.
-	Revoked(leadership.Term)
+	// Revoked says that this node's epochs are revoked up to one. It must not block.
+	Revoked(leadership.Epoch)
 	// Spawn runs a job in the background.
 	Spawn(job func())
 }
 
 // Counters count a Node's events since New.
 type Counters struct {
-	Takeovers    atomic.Uint64 // how often it has set out to lead in place of an absent rival
-	RevokedTerms atomic.Uint64 // how often it has had the members revoke another node's term
+	Failovers     atomic.Uint64 // how often it has set out to lead in place of an absent contender
+	RevokedEpochs atomic.Uint64 // how often it has had the members revoke another node's epoch
 }
 
 // Node is a node's leadership. Its methods may be called from any goroutine.
@@ -43,7 +43,7 @@ type Node struct {
 	log     *slog.Logger
 
 	gate       gate
-	terms      atomic.Pointer[leadership.Terms]
+	epochs     atomic.Pointer[leadership.Epochs]
 	seen       seen
 	lastID     atomic.Uint64
 	newcomer   atomic.Bool
@@ -83,17 +83,17 @@ func New(host Host, router *route.Router, r *replica.Replica, log *slog.Logger) 
 	n.mu.callers, n.mu.replies = map[leadership.ID]*caller{}, map[leadership.ID]func(leadership.Answer){}
 	n.mu.verdicts = map[string]chan struct{}{}
 	n.readLeases.given = map[string]readLease{}
-	n.terms.Store(new(n.mu.machine.Terms()))
+	n.epochs.Store(new(n.mu.machine.Epochs()))
 	n.newcomer.Store(!n.isMember(router.Self()))
 	return n
 }
 
-// Terms returns what this node knows about terms now.
-func (n *Node) Terms() *leadership.Terms { return n.terms.Load() }
+// Epochs returns what this node knows about epochs now.
+func (n *Node) Epochs() *leadership.Epochs { return n.epochs.Load() }
 
 // Hear takes the Stamp of a peer's message.
 func (n *Node) Hear(from string, s leadership.Stamp) {
-	if n.Terms().IsNews(from, s) {
+	if n.Epochs().IsNews(from, s) {
 		n.Step(leadership.Heard{From: from, Stamp: s})
 	}
 }
@@ -135,8 +135,8 @@ func (n *Node) apply(action leadership.Action) (later func()) {
 	now := time.Now().UnixMilli()
 	switch a := action.(type) {
 	case leadership.Publish:
-		revoked := a.Terms.Revoked(n.router.Self())
-		if before := n.terms.Swap(&a.Terms); before.Revoked(n.router.Self()) < revoked {
+		revoked := a.Epochs.Revoked(n.router.Self())
+		if before := n.epochs.Swap(&a.Epochs); before.Revoked(n.router.Self()) < revoked {
 			return func() { n.host.Revoked(revoked) }
 		}
 	case leadership.CloseAll:
@@ -167,13 +167,13 @@ func (n *Node) apply(action leadership.Action) (later func()) {
 	return nil
 }
 
-// open enters the slots for the claim's caller at once, so that it runs its command before a rival gets them back.
+// open enters the slots for the claim's caller at once, so that it runs its command before a contender gets them back.
 func (n *Node) open(a leadership.Open, now int64) {
 	n.host.CatchUpClock()
 	n.gate.open(a.Slots, now)
 	if c := n.takeCaller(a.ID); c != nil {
 		n.gate.enterAnyway(c.slots)
-		c.done <- outcome{tenure: Tenure{Term: n.Terms().Own}}
+		c.done <- outcome{tenure: Tenure{Epoch: n.Epochs().Own}}
 	}
 }
 
@@ -212,13 +212,13 @@ func (n *Node) perform(action leadership.Action) {
 	case leadership.RecoverRecords:
 		n.host.Spawn(func() { n.Step(leadership.Served{ID: a.ID, Slots: n.host.RecoverRecords(QueueWait)}) })
 	case leadership.FindUpdates:
-		updated := a.Slots.Where(func(slot uint16) bool { return n.gate.updated[slot].Load() >= a.Epoch })
+		updated := a.Slots.Where(func(slot uint16) bool { return n.gate.updated[slot].Load() >= a.Revision })
 		n.Step(leadership.Served{ID: a.ID, Slots: updated})
 	case leadership.TakingOver:
-		n.Counters.Takeovers.Add(1)
+		n.Counters.Failovers.Add(1)
 	case leadership.Revoking:
-		n.Counters.RevokedTerms.Add(1)
-		n.log.Info("revoking the term of a node that is down, silent or ejected: the others lead its slots", "node", a.Node, "term", a.Term)
+		n.Counters.RevokedEpochs.Add(1)
+		n.log.Info("revoking the epoch of a node that is down, silent or ejected: the others lead its slots", "node", a.Node, "epoch", a.Epoch)
 	}
 }
 
@@ -247,10 +247,10 @@ func (n *Node) await(id leadership.ID, e leadership.Event, slots []uint16, giveU
 }
 
 // Resign gives up all slots of this node, which is ejected, and reports whether no command on them is under way. With
-// force it ends the term of those that are.
+// force it ends the epoch of those that are.
 func (n *Node) Resign(force bool) bool {
 	if force {
-		n.Step(leadership.EndTerm{})
+		n.Step(leadership.EndEpoch{})
 		return true
 	}
 	n.Step(leadership.Resign{})

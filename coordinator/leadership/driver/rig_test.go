@@ -81,16 +81,16 @@ func foundedRing(t *testing.T, names ...string) *ring.Ring {
 	}
 }
 
-// lead returns the term in which the node runs a command on slot 0.
-func (n *rigNode) lead(t *testing.T) leadership.Term {
+// lead returns the epoch in which the node runs a command on slot 0.
+func (n *rigNode) lead(t *testing.T) leadership.Epoch {
 	t.Helper()
-	n.Term() // every command begins so, which tells the machine of the ring
+	n.Epoch() // every command begins so, which tells the machine of the ring
 	tenure, err := n.Lead([]uint16{0}, Patience)
 	if err != nil {
 		t.Fatal(err)
 	}
 	n.Release([]uint16{0})
-	return tenure.Term
+	return tenure.Epoch
 }
 
 func (n *rigNode) AwaitCommits(time.Duration) leadership.Slots {
@@ -104,9 +104,9 @@ func (n *rigNode) RecoverRecords(time.Duration) leadership.Slots { return nil }
 func (n *rigNode) CatchUpClock()                                 {}
 func (n *rigNode) Spawn(job func())                              { n.jobs.Go(job) }
 
-func (n *rigNode) Revoked(term leadership.Term) {
+func (n *rigNode) Revoked(epoch leadership.Epoch) {
 	n.Step() // the host may call back
-	n.revoked.Store(uint64(term))
+	n.revoked.Store(uint64(epoch))
 	n.revocations.Add(1)
 }
 

@@ -11,10 +11,10 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// This file verifies terms (rule 12). A takeover waits for all members but the absent one. So if any other member has
-// not revoked a term, nobody has led or written around that term's leases yet.
+// This file verifies epochs (rule 12). A failover waits for all members but the absent one. So if any other member has
+// not revoked an epoch, nobody has led or written around that epoch's leases yet.
 //
-//	peer.KindVerify  term, timed 1
+//	peer.KindVerify  epoch, timed 1
 //
 // A timed verification goes on holding for ReadLease, because the member keeps barriers waiting for so long. That rests
 // on clocks, and only nodes with --lease-reads ask for it.
@@ -33,19 +33,19 @@ type readLeases struct {
 }
 
 type readLease struct {
-	term  leadership.Term
+	epoch leadership.Epoch
 	until time.Duration // of the replica's uptime
 }
 
-// Verify asks a member whether a term of this node is still valid. done gets nil if it is, and must not block.
-func (n *Node) Verify(member string, term leadership.Term, timed bool, deadline time.Time, done func(error)) {
-	body := append(binary.AppendUvarint(nil, uint64(term)), 0)
+// Verify asks a member whether an epoch of this node is still valid. done gets nil if it is, and must not block.
+func (n *Node) Verify(member string, epoch leadership.Epoch, timed bool, deadline time.Time, done func(error)) {
+	body := append(binary.AppendUvarint(nil, uint64(epoch)), 0)
 	if timed {
 		body[len(body)-1] = 1
 	}
 	n.router.Peers().Call(member, peer.Foreground, peer.KindVerify, body, deadline, func(r peer.Reply) {
 		if peer.CodeOf(r.Err) == peer.CodeRevoked {
-			n.Hear(member, leadership.Stamp{Revoked: term})
+			n.Hear(member, leadership.Stamp{Revoked: epoch})
 		}
 		done(r.Err)
 	})
@@ -54,41 +54,41 @@ func (n *Node) Verify(member string, term leadership.Term, timed bool, deadline 
 // ServeVerify answers a peer.KindVerify request. It never blocks.
 func (n *Node) ServeVerify(from string, body []byte, to route.Answerer) {
 	r := codec.Read(body)
-	term, timed := leadership.Term(r.Uint()), r.Byte() != 0
+	epoch, timed := leadership.Epoch(r.Uint()), r.Byte() != 0
 	switch {
 	case !r.Done():
-		to.Fail(peer.CodeMalformed, "a request to verify a term cannot be read")
+		to.Fail(peer.CodeMalformed, "a request to verify an epoch cannot be read")
 	case n.IsNewcomer():
 		to.Fail(peer.CodeLoading, "this node has only just joined")
-	case timed && !n.giveReadLease(from, term), n.Terms().IsRevoked(from, term):
-		to.Fail(peer.CodeRevoked, "the term is revoked")
+	case timed && !n.giveReadLease(from, epoch), n.Epochs().IsRevoked(from, epoch):
+		to.Fail(peer.CodeRevoked, "the epoch is revoked")
 	default:
 		to.Reply(nil)
 	}
 }
 
-// giveReadLease refuses a revoked term under the mutex, so that a barrier sees each lease that it has to wait for.
-func (n *Node) giveReadLease(holder string, term leadership.Term) bool {
+// giveReadLease refuses a revoked epoch under the mutex, so that a barrier sees each lease that it has to wait for.
+func (n *Node) giveReadLease(holder string, epoch leadership.Epoch) bool {
 	l := &n.readLeases
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if n.Terms().IsRevoked(holder, term) {
+	if n.Epochs().IsRevoked(holder, epoch) {
 		return false
 	}
-	lowest, now := term, n.replica.Uptime()
-	if earlier := l.given[holder]; now < earlier.until && !n.Terms().IsRevoked(holder, earlier.term) {
-		lowest = min(term, earlier.term)
+	lowest, now := epoch, n.replica.Uptime()
+	if earlier := l.given[holder]; now < earlier.until && !n.Epochs().IsRevoked(holder, earlier.epoch) {
+		lowest = min(epoch, earlier.epoch)
 	}
 	l.given[holder] = readLease{lowest, now + ReadLease + readLeaseMargin}
 	return true
 }
 
-// awaitReadLeases waits until those of revoked terms have run out.
+// awaitReadLeases waits until those of revoked epochs have run out.
 func (n *Node) awaitReadLeases() {
 	l, last := &n.readLeases, time.Duration(0)
 	l.mu.Lock()
 	for holder, lease := range l.given {
-		if n.Terms().IsRevoked(holder, lease.term) {
+		if n.Epochs().IsRevoked(holder, lease.epoch) {
 			last = max(last, lease.until)
 		}
 	}

@@ -20,10 +20,10 @@ import (
 const (
 	// watchInterval is how often a node looks for peers that it does not reach, and checks its relays.
 	watchInterval = 200 * time.Millisecond
-	// maxInquiryPause is the longest time between two questions about a peer that no witness reaches.
+	// maxInquiryPause is the longest time between two questions about a peer that no prober reaches.
 	maxInquiryPause = 8 * time.Second
-	// maxWitnesses bounds the messages of one question in a large cluster.
-	maxWitnesses = 4
+	// maxProbers bounds the messages of one question in a large cluster.
+	maxProbers = 4
 	// connectPatience bounds the wait for a peer that is starting or stopping.
 	connectPatience = time.Second
 )
@@ -55,16 +55,16 @@ func (o owners) Members() []string           { return o.ring.Names() }
 func (o owners) NumSlots() int               { return ring.Slots }
 func (o owners) Owners(slot uint16) []string { return o.ring.Lookup(slot).Owners }
 
-// Term returns this node's term. It is right also for the first goroutine that wakes from a pause.
-func (n *Node) Term() leadership.Term {
+// Epoch returns this node's epoch. It is right also for the first goroutine that wakes from a pause.
+func (n *Node) Epoch() leadership.Epoch {
 	n.refresh()
-	return n.Terms().Own
+	return n.Epochs().Own
 }
 
 // refresh tells the machine what has changed. Every command calls it, so it takes no lock unless something has.
 func (n *Node) refresh() {
 	direct := n.router.Direct()
-	if n.seen.ring.Load() == n.router.Ring() && n.seen.contact.Load() == direct.ContactEpoch() && !slices.ContainsFunc(n.Terms().Absent, n.isBack) {
+	if n.seen.ring.Load() == n.router.Ring() && n.seen.contact.Load() == direct.ContactEpoch() && !slices.ContainsFunc(n.Epochs().Absent, n.isBack) {
 		return
 	}
 	var events []leadership.Event
@@ -74,9 +74,9 @@ func (n *Node) refresh() {
 		events = append(events, leadership.RingChanged{Ring: ownersOf(r)})
 	}
 	if contact != n.seen.contact.Load() {
-		events = append(events, leadership.EndTerm{})
+		events = append(events, leadership.EndEpoch{})
 	}
-	for _, node := range n.Terms().Absent {
+	for _, node := range n.Epochs().Absent {
 		if n.isBack(node) {
 			events = append(events, leadership.Returned{Node: node})
 		}
@@ -133,23 +133,23 @@ func (n *Node) otherMembers() []string {
 	return slices.Concat(r.Names()[at+1:], r.Names()[:max(at, 0)])
 }
 
-// isAlone reports whether it is in vain to wait for a witness.
+// isAlone reports whether it is in vain to wait for a prober.
 func (n *Node) isAlone() bool {
 	return !slices.ContainsFunc(n.otherMembers(), func(node string) bool { return n.router.Direct().Up(node) || n.isConnecting(node) })
 }
 
-func (n *Node) witnessesOf(subject string) []string {
+func (n *Node) probersOf(subject string) []string {
 	all := slices.DeleteFunc(n.otherMembers(), func(node string) bool { return node == subject || !n.router.Direct().Up(node) })
-	return all[:min(len(all), maxWitnesses)]
+	return all[:min(len(all), maxProbers)]
 }
 
-// IsAbsent reports whether a witness misses a peer too. It waits for their verdict if it has none.
+// IsAbsent reports whether a prober misses a peer too. It waits for their verdict if it has none.
 func (n *Node) IsAbsent(node string) bool {
 	n.refresh()
-	if !n.Terms().IsAbsent(node) && !n.router.Direct().Up(node) {
+	if !n.Epochs().IsAbsent(node) && !n.router.Direct().Up(node) {
 		<-n.suspect(node)
 	}
-	return n.Terms().IsAbsent(node)
+	return n.Epochs().IsAbsent(node)
 }
 
 func (n *Node) suspect(node string) (verdict <-chan struct{}) {
@@ -159,7 +159,7 @@ func (n *Node) suspect(node string) (verdict <-chan struct{}) {
 	}
 	verdict = n.mu.verdicts[node]
 	n.mu.Unlock()
-	n.Step(leadership.Suspect{Node: node, Witnesses: n.witnessesOf(node)})
+	n.Step(leadership.Suspect{Node: node, Probers: n.probersOf(node)})
 	return verdict
 }
 
@@ -196,7 +196,7 @@ type outage struct {
 	logged             bool
 }
 
-// watchPeers asks the witnesses about the members that this node does not reach. No claim would do that at a node that
+// watchPeers asks the probers about the members that this node does not reach. No claim would do that at a node that
 // only forwards commands, which has to find the same leaders as the others.
 func (n *Node) watchPeers(outages map[string]*outage) {
 	n.refresh()
@@ -221,7 +221,7 @@ func (n *Node) watchPeers(outages map[string]*outage) {
 			o.logged = true
 			n.log.Warn("the link to another node is cut: a third node relays the requests", "node", node, "via", via)
 		}
-		if !n.Terms().IsAbsent(node) || !now.Before(o.nextInquiry) {
+		if !n.Epochs().IsAbsent(node) || !now.Before(o.nextInquiry) {
 			o.nextInquiry = now.Add(min(now.Sub(o.began)/4, maxInquiryPause))
 			n.suspect(node)
 		}

@@ -12,7 +12,7 @@ import (
 
 // clauses are the rules that the protocol cannot do without.
 const clauses = `
-	locks lock-order renew-lease try-lock learn-slots writes-wait high-water-mark deduplicate
+	locks lock-order renew-ttl try-lock learn-slots writes-wait high-water-mark deduplicate
 	reject-old reject-gap checksum record-quorum quorum-before-resolve delete-last delete-record
 	recover quorum-before-recover load-records incarnation-on-expiry incarnation-on-stop pin-slots
 	record-in-one-slot`
@@ -182,7 +182,7 @@ func play(seed uint64, without string) []string {
 	}
 	calm, clients := seed%4 == 0, 2+w.IntN(8)
 	if calm && w.IntN(4) == 0 {
-		w.slow, clients = lease+100*ms, 2
+		w.slow, clients = lockTTL+100*ms, 2
 	} else if seed%4 == 1 {
 		w.faults, clients = combinedFaults[w.IntN(len(combinedFaults))], 1+w.IntN(4)
 	} else if !calm {

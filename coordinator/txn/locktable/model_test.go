@@ -13,7 +13,7 @@ import (
 // leadership (package leadership has its own model).
 
 const (
-	lease        = 2 * time.Second
+	lockTTL      = 2 * time.Second
 	lockWait     = 500 * ms
 	recoverAfter = 3 * time.Second
 	patience     = 20 * time.Second
@@ -103,13 +103,13 @@ func (p *process) handle(s request) response {
 	if !w.has("locks") {
 		wanted = nil
 	}
-	state := p.table.Acquire(s.id, wanted, s.continues, w.time(lease), func() { woken = true })
-	p.after(lease, p.expireLeases)
+	state := p.table.Acquire(s.id, wanted, s.continues, w.time(lockTTL), func() { woken = true })
+	p.after(lockTTL, p.expireLocks)
 	if state == Waiting && s.noWait {
 		p.table.Release(s.id)
 	} else if state == Waiting && p.await(lockWait, func() bool { return woken }) {
-		state = p.table.Acquire(s.id, nil, true, w.time(lease), nil)
-		p.after(lease, p.expireLeases)
+		state = p.table.Acquire(s.id, nil, true, w.time(lockTTL), nil)
+		p.after(lockTTL, p.expireLocks)
 	}
 	if state != Granted {
 		return response{state: state}
@@ -129,9 +129,9 @@ func (p *process) handle(s request) response {
 	return response{Granted, t.work}
 }
 
-// expireLeases releases expired locks. If any node has the commit record, the participant
+// expireLocks releases expired locks. If any node has the commit record, the participant
 // commits first.
-func (f *node) expireLeases() {
+func (f *node) expireLocks() {
 	over := f.table.Expired(f.w.time(0))
 	slices.SortFunc(over, func(a, b ID) int { return bytes.Compare(a[:], b[:]) })
 	for _, id := range over {
@@ -201,7 +201,7 @@ func (p *process) command(o op) (r *run, ok bool) {
 type participant struct {
 	request
 	leader *node
-	until  time.Duration // the end of the lease; 0: no locks yet
+	until  time.Duration // the end of the TTL; 0: no locks yet
 	work   work
 	isNew  bool
 }
@@ -233,7 +233,7 @@ func (p *process) transact(rounds [][]op) (r *run, ok bool) {
 		for _, slot := range known {
 			a.participantFor(slot)
 		}
-		a.renewLeases()
+		a.renewTTLs()
 		if all, ok := a.prepare(rounds, atOnce, end); ok {
 			defer func() { a.over = true }()
 			return p.w.recordCommit(all, rounds), a.commit(all.wrote)
@@ -284,7 +284,7 @@ func (a *attempt) prepare(rounds [][]op, atOnce bool, end time.Duration) (all wo
 		a.sleep(a.w.slow)
 	}
 	for _, l := range a.participants {
-		if l.until-a.w.now < lease/4 {
+		if l.until-a.w.now < lockTTL/4 {
 			return all, false
 		}
 		all.wrote.merge(l.work.wrote)
@@ -305,24 +305,24 @@ func (a *attempt) lockAndPrepare(l *participant) State {
 		return Lost
 	}
 	if r.is.state == Granted {
-		l.n, l.work, l.until = s.n, r.is.work, max(l.until, asked+lease)
+		l.n, l.work, l.until = s.n, r.is.work, max(l.until, asked+lockTTL)
 	}
 	return r.is.state
 }
 
-func (a *attempt) renewLeases() {
-	a.after(lease/4, func() {
+func (a *attempt) renewTTLs() {
+	a.after(lockTTL/4, func() {
 		for _, l := range a.participants {
-			if f, asked := l.leader, a.w.now; !a.over && l.until > 0 && a.w.has("renew-lease") {
+			if f, asked := l.leader, a.w.now; !a.over && l.until > 0 && a.w.has("renew-ttl") {
 				a.send(f, "renew", func() {
-					if f.after(lease, f.expireLeases); f.table.Acquire(a.id, nil, true, a.w.time(lease), nil) == Granted {
-						f.send(a.node, "answer", func() { l.until = max(l.until, asked+lease) })
+					if f.after(lockTTL, f.expireLocks); f.table.Acquire(a.id, nil, true, a.w.time(lockTTL), nil) == Granted {
+						f.send(a.node, "answer", func() { l.until = max(l.until, asked+lockTTL) })
 					}
 				})
 			}
 		}
 		if !a.over {
-			a.renewLeases()
+			a.renewTTLs()
 		}
 	})
 }

@@ -30,12 +30,12 @@ type entry struct {
 	id      ID
 	slots   []uint16 // without duplicates
 	granted bool
-	expires time.Time // the end of the lease, unless it is renewed
+	expires time.Time // the end of the TTL, unless it is renewed
 	wake    func()    // called when a waiting transaction is granted its locks
 }
 
-// Acquire requests locks on slots for a transaction, and extends its lease to until. With no
-// slots it only renews the lease. If the result is Waiting, a later Release calls wake when it
+// Acquire requests locks on slots for a transaction, and extends its TTL to until. With no
+// slots it only renews the TTL. If the result is Waiting, a later Release calls wake when it
 // grants the locks; a nil wake keeps the previous function. continues says that the transaction
 // has called before: if the table no longer knows it, the result is Lost.
 func (t *Table) Acquire(id ID, slots []uint16, continues bool, until time.Time, wake func()) State {
@@ -105,7 +105,7 @@ func (t *Table) IsFree(slot uint16, id ID) bool {
 	return len(q) == 0 || q[0].id == id
 }
 
-// Expired returns the holders and waiters whose leases have expired. It does not release them.
+// Expired returns the holders and waiters whose TTLs have expired. It does not release them.
 func (t *Table) Expired(now time.Time) (ids []ID) {
 	for id, e := range t.entries {
 		if !now.Before(e.expires) {

@@ -54,7 +54,7 @@ func TestTable(t *testing.T) {
 				}
 				all = append(all, a)
 				a.granted = ask(a, false) == Granted
-			case 1: // it renews its lease, and may add slots
+			case 1: // it renews its TTL, and may add slots
 				more := &client{slots: slices.DeleteFunc(slices.Clone(slots), func(s uint16) bool { return slices.Contains(a.slots, s) })}
 				taken := slices.ContainsFunc(all, func(o *client) bool { return o.conflicts(more) })
 				state := ask(a, true)
@@ -77,13 +77,13 @@ func TestTable(t *testing.T) {
 				for _, id := range d.Expired(now) {
 					at := slices.IndexFunc(all, func(o *client) bool { return o.id == id })
 					if now.Before(all[at].expires) {
-						t.Fatal("its lease has not expired")
+						t.Fatal("its TTL has not expired")
 					}
 					all = slices.Delete(all, at, at+1)
 					d.Release(id)
 				}
 				if slices.ContainsFunc(all, func(o *client) bool { return !now.Before(o.expires) }) {
-					t.Fatal("an expired lease was not reported")
+					t.Fatal("an expired TTL was not reported")
 				}
 			}
 			for i, a := range all {

@@ -58,8 +58,8 @@ type Request struct {
 	Delegate string
 	Holders  []Holder
 	R, W     uint8 // as the origin resolves them: another node may have other defaults
-	// Term is that of package commitpoint, whose copies may carry the receipt instead of a record; 0: they may not. Append leaves it out.
-	Term uint64
+	// Epoch is that of package commitpoint, whose copies may carry the receipt instead of a record; 0: they may not. Append leaves it out.
+	Epoch uint64
 }
 
 // Append appends the encoding of r.
@@ -78,15 +78,15 @@ func ReadRequest(d *codec.Reader) Request {
 type Bundle struct {
 	holders  []Holder // that all of the requests name
 	receipts []byte
-	term     uint64 // the earliest; it is not encoded
+	epoch    uint64 // the earliest; it is not encoded
 }
 
 // Add adds a request's receipt.
 func (b *Bundle) Add(r *Request, outcome []byte) {
 	if b.IsEmpty() {
-		b.holders, b.term = slices.Clone(r.Holders), r.Term
+		b.holders, b.epoch = slices.Clone(r.Holders), r.Epoch
 	}
-	b.term = min(b.term, r.Term)
+	b.epoch = min(b.epoch, r.Epoch)
 	b.holders = slices.DeleteFunc(b.holders, func(h Holder) bool { return !slices.Contains(r.Holders, h) })
 	b.receipts = codec.AppendBytes(r.ID.append(b.receipts), outcome)
 }
@@ -100,8 +100,8 @@ func (b *Bundle) Size() int { return len(b.receipts) }
 // Holders returns those that all of the requests name.
 func (b *Bundle) Holders() []Holder { return b.holders }
 
-// Term returns the earliest of the requests.
-func (b *Bundle) Term() uint64 { return b.term }
+// Epoch returns the earliest of the requests.
+func (b *Bundle) Epoch() uint64 { return b.epoch }
 
 // Permits reports whether the record may be sent to another node.
 func (b *Bundle) Permits(node string) bool {

@@ -70,7 +70,7 @@ func New(o Options) *Workers {
 		Self: self, W: o.Config.W, Pace: b.Pacer, Stalls: b.Stalls, Logger: o.Logger.With("part", "mend"),
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Rebalancer = antientropy.NewRebalancer(antientropy.RebalancerOptions{
-		Self: self, W: o.Config.W, MaxRequestTime: settle, AwaitOldWrites: o.Coordinator.DrainWrites, PrepareToLead: o.Coordinator.Leadership.FinishTakeover,
+		Self: self, W: o.Config.W, MaxRequestTime: settle, AwaitOldWrites: o.Coordinator.DrainWrites, PrepareToLead: o.Coordinator.Leadership.FinishFailover,
 		Pace: b.Pacer, Stalls: b.Stalls, Logger: o.Logger.With("part", "takeover"),
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip, b.Exchange)
 	b.Handoff = antientropy.NewHandoff(antientropy.HandoffOptions{

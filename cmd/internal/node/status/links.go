@@ -10,7 +10,7 @@ import (
 )
 
 // This file tells a cut link from a node that fails or returns. Members notice those at different times, so two
-// of them that disagree prove nothing. A link is cut if a witness has heard both ends since they lost each other.
+// of them that disagree prove nothing. A link is cut if a prober has heard both ends since they lost each other.
 
 // settleTime is how long a connection's state has to last before it counts. It exceeds the time between two pings on an
 // idle connection, and the time in which all members reconnect to a node that is back.
@@ -20,7 +20,7 @@ const settleTime = 5 * time.Second
 type Links struct {
 	Lost     []string `json:",omitempty"` // it has had no connection to them for settleTime
 	Inbound  []string `json:",omitempty"` // those of Lost that have a steady connection to it
-	Unsteady []string `json:",omitempty"` // its connection to them is too new, or too quiet, for it to be their witness
+	Unsteady []string `json:",omitempty"` // its connection to them is too new, or too quiet, for it to be their prober
 
 	DropsLarge []string `json:",omitempty"` // only small packets get to them and back
 
@@ -57,11 +57,11 @@ func cutLinks(found map[string]Record) []report.CutLink {
 	for _, from := range names {
 		s := found[from]
 		for _, to := range s.Links.Lost {
-			hasWitness := slices.ContainsFunc(names, func(name string) bool {
-				witness := found[name]
-				return witness.reachesSteadily(from) && witness.reachesSteadily(to)
+			hasProber := slices.ContainsFunc(names, func(name string) bool {
+				prober := found[name]
+				return prober.reachesSteadily(from) && prober.reachesSteadily(to)
 			})
-			if !hasWitness || peerState(&s, to) != "down" {
+			if !hasProber || peerState(&s, to) != "down" {
 				continue
 			}
 			ends := [2]string{min(from, to), max(from, to)}

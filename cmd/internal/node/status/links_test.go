@@ -22,7 +22,7 @@ func recordWith(dialled map[string]peer.Stats) Record {
 }
 
 // In each case n1 does not reach n2. What n3 has heard decides whether the link is to blame.
-func TestCutLinkNeedsAWitness(t *testing.T) {
+func TestCutLinkNeedsAProber(t *testing.T) {
 	t.Parallel()
 	var (
 		steady   = peer.Stats{Connected: true, For: time.Hour, Quiet: 4 * time.Second}

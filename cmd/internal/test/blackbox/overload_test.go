@@ -29,7 +29,7 @@ const (
 
 // TestSteadyUnderLoad: many clients with long pipelines write new keys as fast as the nodes
 // accept them, while other work competes for the CPU. Backpressure slows the clients down, but
-// no request fails, and no node marks a peer as degraded or revokes a term. The test needs the
+// no request fails, and no node marks a peer as degraded or revokes an epoch. The test needs the
 // whole machine, so it runs alone.
 func TestSteadyUnderLoad(t *testing.T) {
 	for _, k := range []struct {
@@ -70,7 +70,7 @@ func TestSteadyUnderLoad(t *testing.T) {
 					t.Errorf("%s marked peers as degraded %d times, %v", s.name, passed, err)
 				}
 				if strings.Contains(s.log(), gray.RevocationLine) {
-					t.Errorf("%s has revoked a term", s.name)
+					t.Errorf("%s has revoked an epoch", s.name)
 				}
 			}
 			if n := c.n(1).do("DBSIZE"); n != keys {

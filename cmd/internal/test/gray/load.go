@@ -14,8 +14,8 @@ import (
 // Grace is how long after a fault has begun the clients may get errors.
 const Grace = 3 * time.Second
 
-// RevocationLine is in the log of a node that has revoked the term of another. Without a fault, that is a false alarm.
-const RevocationLine = "revoking the term"
+// RevocationLine is in the log of a node that has revoked the epoch of another. Without a fault, that is a false alarm.
+const RevocationLine = "revoking the epoch"
 
 // SlowLine is in the log of a node that leads no slot because it is slow. Under overload or a quota, that is a false alarm too.
 const SlowLine = "this node answers much more slowly"

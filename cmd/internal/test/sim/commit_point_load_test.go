@@ -163,8 +163,8 @@ func TestTwoNodesShrinkToOne(t *testing.T) {
 }
 
 // A full disk refuses a copy only after it has admitted it, and a full leader refuses a write before its copies leave. So
-// full disks cost no term, and the deletes that free them go on (invariant: no dead end).
-func TestFullDisksDropNoTerms(t *testing.T) {
+// full disks cost no epoch, and the deletes that free them go on (invariant: no dead end).
+func TestFullDisksDropNoEpochs(t *testing.T) {
 	const rounds = 30
 	for name, full := range map[string][]string{"leader": {"eu1"}, "follower": {"eu2"}, "all": {"eu1", "eu2", "eu3"}} {
 		t.Run(name, func(t *testing.T) {

@@ -98,7 +98,7 @@ func TestFailingNodeIsNoCutLink(t *testing.T) {
 	})
 }
 
-// INFO, which has the values of the metrics, shows a relay beside a cut link, and a takeover beside a frozen node.
+// INFO, which has the values of the metrics, shows a relay beside a cut link, and a failover beside a frozen node.
 func TestLeadershipMetrics(t *testing.T) {
 	unjoined := func(cfg *config.Config) {
 		cfg.PipelineOrder = config.OrderSlot // a joined SET is never unordered
@@ -107,7 +107,7 @@ func TestLeadershipMetrics(t *testing.T) {
 		fields := []string{"leader_takeovers", "revoked_terms", "unordered_commands", "relayed_links"}
 		read := func() []int {
 			sums := make([]int, len(fields))
-			for _, node := range []string{"eu1", "eu3"} { // either may be the first to revoke a term
+			for _, node := range []string{"eu1", "eu3"} { // either may be the first to revoke an epoch
 				for i, field := range fields {
 					n, err := infoNumber(s.client(node), "dynaring_"+field)
 					succeed(s.t, err)

@@ -24,8 +24,8 @@ var overloads = []struct {
 	{"everything", 200 * time.Millisecond, 60 * time.Millisecond, 4},
 }
 
-// Overload is no fault: it revokes no term, makes no node slow, and fails no request.
-func TestOverloadRevokesNoTerm(t *testing.T) {
+// Overload is no fault: it revokes no epoch, makes no node slow, and fails no request.
+func TestOverloadRevokesNoEpoch(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
 		for _, o := range overloads {
 			t.Run(fmt.Sprintf("nodes=%d/%s", nodes, o.name), func(t *testing.T) {

@@ -17,7 +17,7 @@ func (s *siteRun) setTrips(node string, trip time.Duration) {
 	}
 }
 
-// A slow node holds up no request of the other nodes' clients, and leads again once it is quick. No term is revoked for that.
+// A slow node holds up no request of the other nodes' clients, and leads again once it is quick. No epoch is revoked for that.
 func TestSlowNodeLeadsNothing(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
@@ -44,7 +44,7 @@ func TestSlowNodeLeadsNothing(t *testing.T) {
 				s.setTrips("eu3", minDelay)
 				time.Sleep(10 * time.Second)
 				if slow, revoked := s.status("eu2").Slow, s.total("revoked_terms", s.Names()...); len(slow) > 0 || revoked > 0 {
-					s.t.Errorf("%v is still slow, and %d terms are revoked", slow, revoked)
+					s.t.Errorf("%v is still slow, and %d epochs are revoked", slow, revoked)
 				}
 			})
 		})
