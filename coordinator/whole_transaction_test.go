@@ -32,33 +32,42 @@ func (r *rig) wantWholeOrAbsent(when string) (holders int) {
 
 // At W = 1 no admission comes first. So nobody may get a part of a transaction that its leader could still lose in a crash.
 func TestUnsyncedTransactionIsNotRepairedAtW1(t *testing.T) {
-	withEpochs(t, 3, func(r *epochRig) {
-		r.realReads = true
-		lead := r.nodes[r.list("{t}").Owners[0]]
-		r.setSync(lead.name, 100*time.Millisecond)
-		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindApply} })
-		w, ended := r.watcher(lead), make(chan error, 1)
-		for _, line := range threeWrites {
-			request := requestOf(strings.Fields(line)...)
-			if _, err := w.Add(w.table.Find(request.Args), request); err != nil {
-				t.Fatal(err)
+	for _, lines := range [][]string{threeWrites, {"MSET {t}a 1 {t}b 1 {t}c 1"}} {
+		withEpochs(t, 3, func(r *epochRig) {
+			r.realReads = true
+			lead := r.nodes[r.list("{t}").Owners[0]]
+			r.setSync(lead.name, 100*time.Millisecond)
+			r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindApply} })
+			w, ended := r.watcher(lead), make(chan error, 1)
+			for _, line := range lines {
+				request := requestOf(strings.Fields(line)...)
+				if _, err := w.Add(w.table.Find(request.Args), request); err != nil {
+					t.Fatal(err)
+				}
 			}
-		}
-		w.W = 1
-		go func() { ended <- w.RunAtomic(context.Background()) }()
-		time.Sleep(10 * time.Millisecond)
-		r.setFate(nil)
-		for _, n := range r.nodes {
-			go func() { _, _ = n.read("{t}a", 3) }()
-		}
-		for range 80 {
-			time.Sleep(time.Millisecond)
-			r.wantWholeOrAbsent("before the sync")
-		}
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
-	})
+			w.W = 1
+			go func() {
+				if len(lines) > 1 {
+					ended <- w.RunAtomic(context.Background())
+					return
+				}
+				w.RunBounded(context.Background())
+				ended <- w.Calls[0].Failed()
+			}()
+			time.Sleep(10 * time.Millisecond)
+			r.setFate(nil)
+			for _, n := range r.nodes {
+				go func() { _, _ = n.read("{t}a", 3) }()
+			}
+			for range 80 {
+				time.Sleep(time.Millisecond)
+				r.wantWholeOrAbsent(lines[0])
+			}
+			if err := <-ended; err != nil {
+				t.Errorf("%s: %v", lines[0], err)
+			}
+		})
+	}
 }
 
 // While a transaction is on its way, a read that finds it at the leader repairs nobody with a part of it.

@@ -12,7 +12,7 @@ import (
 //
 // Without receipts, a one-phase commit is uncertain if its leader dies, and cannot be sent again: the first attempt may
 // surface after a later write. So a batch whose leader is another node then takes two-phase commit. This node
-// then has the writes before any disk does, and can store them at the other owners.
+// then has the writes before any disk does, and can store them at the other owners. At W = 1 every batch takes it, for its commit record.
 
 // CommitBatches commits atomic batches that have nothing to do with each other, and fills in each Reply or Err.
 //
@@ -37,14 +37,15 @@ func CommitBatches(ctx context.Context, cluster Cluster, s Session, calls []*com
 	}
 }
 
-// commitBatches gives the batches of each other leader one two-phase commit. If that commit is refused, as
+// commitBatches gives the batches of each leader one two-phase commit. If that commit is refused, as
 // for one busy slot or a full disk, its batches commit in one phase, where each has its own outcome.
 func (t *Txn) commitBatches(calls []*command.Call) {
 	var onePhase []*command.Call
 	byLeader := map[string][][]*command.Call{}
 	for batch := range slotsOfCalls(calls) {
-		leader, _ := t.cluster.Route(batch[0].Key.Slot, command.RMW)
-		if chooseProtocol(shape{oneSlot: true, hidesFailover: t.mayHideFailover(batch[0].Key.Slot)}) == inOnePhase {
+		slot := batch[0].Key.Slot
+		leader, _ := t.cluster.Route(slot, command.RMW)
+		if chooseProtocol(shape{oneSlot: true, isNotHeld: t.cluster.StoresFirst(t.opts.Quorum, slot), hidesFailover: t.mayHideFailover(slot)}) == inOnePhase {
 			onePhase = append(onePhase, batch...)
 		} else {
 			byLeader[leader] = append(byLeader[leader], batch)
