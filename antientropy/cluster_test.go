@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -212,8 +213,8 @@ func (m *testNode) run() {
 		ends = append(ends, func() { cancel(); part.Wait() })
 	}
 	m.stop = func() {
-		for i := len(ends) - 1; i >= 0; i-- {
-			ends[i]()
+		for _, end := range slices.Backward(ends) {
+			end()
 		}
 		if err := m.store.Close(); err != nil {
 			m.all.t.Errorf("%s: %v", m.name, err)

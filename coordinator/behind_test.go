@@ -50,7 +50,7 @@ func (r *rig) inOrder(n *node, lines ...string) {
 	var all []command.Request
 	for _, line := range lines {
 		words := command.Request{}
-		for _, w := range strings.Fields(line) {
+		for w := range strings.FieldsSeq(line) {
 			words.Args = append(words.Args, []byte(w))
 		}
 		words.Args[0] = bytes.ToLower(words.Args[0])

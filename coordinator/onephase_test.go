@@ -44,7 +44,7 @@ func (r *rig) pipelines(inTxn bool) func(n *node, commands ...string) []command.
 		p := Pipeline{Cluster: n.Coordinator, Env: worlds[n], Proto: proto.RESP2}
 		for _, c := range commands {
 			var args [][]byte
-			for _, w := range strings.Fields(c) {
+			for w := range strings.FieldsSeq(c) {
 				args = append(args, []byte(w))
 			}
 			if _, err := p.Add(table.Find(args), command.Request{Args: args}); err != nil {
@@ -127,8 +127,7 @@ func TestTransactionWithoutQuorum(t *testing.T) {
 		n := r.nodes[r.list("{t}").Owners[0]]
 		r.setDown(r.list("{t}").Owners[2], true)
 		for _, c := range run(n, "SET {t}a 1", "INCR {t}n") {
-			var none *route.NoQuorumError
-			if !errors.As(c.Err, &none) {
+			if _, ok := errors.AsType[*route.NoQuorumError](c.Err); !ok {
 				t.Errorf("%s: %v %v", c.Name, c.Reply, c.Err)
 			}
 		}

@@ -52,8 +52,7 @@ func TestShortageIsWhatClientsSee(t *testing.T) {
 			if (err != nil) != (failed > 0) {
 				t.Errorf("away %04b: %d keys cannot be used, and the node says %v", away, failed, err)
 			}
-			var short *route.ShortageError
-			if errors.As(err, &short) {
+			if short, ok := errors.AsType[*route.ShortageError](err); ok {
 				if seen[string(short.Op)] = true; short.Minor {
 					t.Errorf("away %04b: a node in the minority has a minor shortage: %v", away, err)
 				}

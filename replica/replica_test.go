@@ -72,7 +72,7 @@ func TestOrder(t *testing.T) {
 		next := make([]int, clients*keys) // where to continue in sent
 		total := 0
 		for k := range keys {
-			for _, token := range strings.Split(strings.Trim(g.value(keyOf(k)), ";"), ";") {
+			for token := range strings.SplitSeq(strings.Trim(g.value(keyOf(k)), ";"), ";") {
 				if token == "(nil)" {
 					continue
 				}

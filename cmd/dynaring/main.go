@@ -47,8 +47,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprint(stdout, usage.String())
 		return 0
 	}
-	var code cli.ExitCode
-	if errors.As(err, &code) {
+	if code, ok := errors.AsType[cli.ExitCode](err); ok {
 		return int(code)
 	}
 	fmt.Fprintln(stderr, "dynaring: "+cli.Explain(err)+flagAdvice(root, args, err))

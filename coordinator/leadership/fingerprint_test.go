@@ -120,8 +120,8 @@ func hashValue(h uint64, v reflect.Value) uint64 {
 }
 
 func hashFields(h uint64, v reflect.Value) uint64 {
-	for i := range v.NumField() {
-		h = hashValue(h, v.Field(i))
+	for _, field := range v.Fields() {
+		h = hashValue(h, field)
 	}
 	return h
 }

@@ -73,8 +73,7 @@ func Quote(b []byte, n int) string { return command.Quote(b[:min(n, len(b))]) }
 // actor. known is false if the text hides the error from the client: the caller should log the
 // error then.
 func ErrorText(err error, name func(vclock.Actor) string) (text string, known bool) {
-	var refusal Refusal
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[Refusal](err); ok {
 		return "ERR " + strings.ReplaceAll(refusal.Error(), "\n", " "), true
 	}
 	return route.Fault(err, name)

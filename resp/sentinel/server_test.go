@@ -101,7 +101,7 @@ func (c client) receive() (text string) {
 			return text + "(closed)\n"
 		default:
 			var words []string
-			for _, line := range strings.Split(strings.TrimSpace(string(reply)), "\r\n") {
+			for line := range strings.SplitSeq(strings.TrimSpace(string(reply)), "\r\n") {
 				if !strings.HasPrefix(line, "$") || line == "$-1" {
 					words = append(words, line)
 				}

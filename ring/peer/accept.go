@@ -119,8 +119,7 @@ func (p *Peers) logRefused(from net.Addr, err error) {
 // port probes hang up or stay silent. A node in transition tries TLS first; if only one end uses
 // TLS for good, the diallers of both warn.
 func isRoutine(err error) bool {
-	var refused *HandshakeError
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*HandshakeError](err); ok {
 		return refused == errUnexpectedTLS || refused == errNoKey
 	}
 	var network *net.OpError // also a TLS alert, whose Op is "remote error"

@@ -105,8 +105,7 @@ func TestDamageIsNoticed(t *testing.T) {
 		bit := rapid.IntRange(8*4, 8*len(b)-1).Draw(t, "bit")
 		b[bit/8] ^= 1 << (bit % 8)
 		_, err := decodeFrame(b)
-		var bad *ProtocolError
-		if !errors.As(err, &bad) {
+		if _, ok := errors.AsType[*ProtocolError](err); !ok {
 			t.Fatalf("bit %d flipped: %v", bit, err)
 		}
 	})

@@ -156,8 +156,7 @@ func (o *Options) checkHello(h *hello) (Version, error) {
 // refuse sends the other end the reason of a HandshakeError, and returns err. It does not
 // matter if the message is lost: the connection is closed either way.
 func refuse(conn net.Conn, err error) error {
-	var h *HandshakeError
-	if errors.As(err, &h) {
+	if h, ok := errors.AsType[*HandshakeError](err); ok {
 		if m := refusal(h); m != nil {
 			_, _ = conn.Write(m)
 		}

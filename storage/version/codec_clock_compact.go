@@ -59,7 +59,7 @@ func (d *decoder) nodeTable() {
 	n := d.Count(1)
 	d.actors = d.actors[:0]
 	first, next, id := true, uint64(0), uint64(0)
-	for i := 0; i < n; i++ {
+	for i := range n {
 		if first {
 			b := d.Take(8)
 			if d.Bad {

@@ -23,7 +23,7 @@ func clientOf(t *testing.T, n *Node, protocol int) *redis.Client {
 }
 
 func argsOf(line string) (args []any) {
-	for _, word := range strings.Fields(line) {
+	for word := range strings.FieldsSeq(line) {
 		args = append(args, word)
 	}
 	return args

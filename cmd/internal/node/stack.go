@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // stack runs a node's parts. Each part depends on those started before it, so stop ends them in
@@ -40,9 +41,9 @@ func (s *stack) start(name string, run func(context.Context) error) (cancel cont
 
 // stop ends every part, the newest first, and returns what went wrong.
 func (s *stack) stop() error {
-	for i := len(s.parts) - 1; i >= 0; i-- {
-		s.parts[i].stop()
-		<-s.parts[i].done
+	for _, part := range slices.Backward(s.parts) {
+		part.stop()
+		<-part.done
 	}
 	close(s.failed)
 	var errs []error

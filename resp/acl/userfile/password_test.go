@@ -50,11 +50,11 @@ func TestPasswordRule(t *testing.T) {
 		{"nodes that become equal revoke the other password", "12", "12", "", "1", "2", "2"},
 	} {
 		var valid []acl.PasswordHash
-		for _, password := range strings.Split(c.valid, "") {
+		for password := range strings.SplitSeq(c.valid, "") {
 			valid = append(valid, acl.HashPassword(password))
 		}
 		s := situation{file: content{users: acl.Initial()}, users: acl.Initial().WithDefaultPasswords(valid)}
-		for _, password := range strings.Split(c.seen, "") {
+		for password := range strings.SplitSeq(c.seen, "") {
 			s.history.Passwords.Seen = append(s.history.Passwords.Seen, requirePass{password: password}.digest())
 		}
 		s.history.Passwords.Latest = requirePass{password: c.latest}.digest()
@@ -166,7 +166,7 @@ func playPasswordSteps(t *testing.T, steps string) *rig {
 
 // validPasswords returns which of the passwords 1 to 9 the default user has.
 func validPasswords(users *acl.Users) (valid string) {
-	for _, password := range strings.Split("123456789", "") {
+	for password := range strings.SplitSeq("123456789", "") {
 		if (situation{users: users}).hasPassword(acl.HashPassword(password)) {
 			valid += password
 		}

@@ -73,7 +73,7 @@ func (c *labCluster) preference(key string) (by []*server) {
 // the expected one.
 func (s *server) wrongAnswer(command [2]string, key string) error {
 	var args []any
-	for _, arg := range strings.Fields(strings.ReplaceAll(command[0], "%", key)) {
+	for arg := range strings.FieldsSeq(strings.ReplaceAll(command[0], "%", key)) {
 		args = append(args, arg)
 	}
 	if got, err := s.try(args...); err != nil || fmt.Sprint(got) != command[1] {

@@ -92,7 +92,7 @@ func TestMigrate(t *testing.T) {
 			"GET s": "x", "LRANGE l 0 -1": "a b a", "HGETALL h": "f v", "ZRANGE z 0 -1 WITHSCORES": "a 1.5", "SMEMBERS m": "a", "XRANGE x - +": "1-1 n v", "EXPIRETIME l": ":-1",
 		} {
 			var words []string
-			for _, w := range strings.Split(nodetest.SendInline(t, c.to, line), "\r\n") {
+			for w := range strings.SplitSeq(nodetest.SendInline(t, c.to, line), "\r\n") {
 				if w[0] != '*' && w[0] != '$' {
 					words = append(words, w)
 				}

@@ -159,10 +159,10 @@ func parseOp(line string) (*Op, error) {
 // parseDots reads a:2,4-4;b:1.
 func parseDots(s string) vclock.DotSet {
 	var past vclock.DotSet
-	for _, pair := range strings.Split(s, ";") {
+	for pair := range strings.SplitSeq(s, ";") {
 		actor, ranges, _ := strings.Cut(pair, ":")
 		a := vclock.Actor{ID: uint64(actor[0]-'a'+0xa) << 60}
-		for _, r := range strings.Split(ranges, ",") {
+		for r := range strings.SplitSeq(ranges, ",") {
 			lo, hi, ok := strings.Cut(r, "-")
 			first, _ := strconv.ParseUint(lo, 10, 64)
 			last := first

@@ -152,8 +152,7 @@ func text(reply any) any {
 // FormatReply prints a reply as redis-cli does, in one line.
 func FormatReply(reply any, err error) string {
 	if err != nil {
-		var said redis.Error
-		if errors.As(err, &said) {
+		if said, ok := errors.AsType[redis.Error](err); ok {
 			return "-" + said.Error()
 		}
 		if errors.Is(err, ErrNotSent) {

@@ -73,7 +73,7 @@ func TestMissedWrites(t *testing.T) {
 		// carry runs lines at a node, as one transaction if they begin with MULTI.
 		carry := func(at, key, lines string) (answers []string) {
 			var commands [][]string
-			for _, l := range strings.Split(lines, "; ") {
+			for l := range strings.SplitSeq(lines, "; ") {
 				l = strings.NewReplacer("%", key, "@", "other:"+key[1:4], "LONG", strings.Join(long, " ")).Replace(l)
 				commands = append(commands, strings.Fields(l))
 			}

@@ -68,7 +68,7 @@ func quickMutations(t *testing.T, all []mutation) (some []mutation) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/mutations/quick.txt")
 	succeed(t, err)
-	for _, name := range strings.Fields(regexp.MustCompile(`#.*`).ReplaceAllString(string(text), "")) {
+	for name := range strings.FieldsSeq(regexp.MustCompile(`#.*`).ReplaceAllString(string(text), "")) {
 		at := slices.IndexFunc(all, func(m mutation) bool { return m.name == name })
 		if at < 0 {
 			t.Fatalf("quick.txt names %s, which does not exist", name)

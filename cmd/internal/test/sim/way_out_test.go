@@ -634,7 +634,7 @@ func TestFullOwnerRedirectsWhatItHasMissed(t *testing.T) {
 		s.writeTables()
 		fill("eu1")
 		for i := range keys {
-			for _, name := range strings.Fields("a b c d e f long") {
+			for name := range strings.FieldsSeq("a b c d e f long") {
 				s.await("eu2", fmt.Sprintf("LPUSH {%d}%s v", i, name), "(integer)")
 			}
 		}
