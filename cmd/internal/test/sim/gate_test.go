@@ -2,6 +2,7 @@ package sim
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/test/sim/memdisk"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/ring/upgrade"
 )
 
 // A node that shares no version with the cluster is told how to upgrade.
@@ -36,7 +38,7 @@ func TestUpgradeBesideTooOldMember(t *testing.T) {
 			time.Sleep(5 * time.Second)
 		}
 		c.mustFault(t, "crash n1", "stop n2", "speak n1 8 9", "slow n1 n3 400ms 400ms")
-		setFormat3(t, c.Node("n1"))
+		setFormat(t, c.Node("n1"), 3)
 		before := readDataDir(t, c.Node("n1"))
 		if err := c.Start("n1"); err == nil || !strings.Contains(err.Error(), "upgrade all members to "+peer.OldestRelease) {
 			t.Fatalf("the start beside n3: %v", err)
@@ -67,11 +69,11 @@ func readDataDir(t *testing.T, n *Node) map[string]string {
 
 const formatFile = memdisk.DataDir + "/DYNARING"
 
-// setFormat3 marks the directory of a stopped node as one of format 3.
-func setFormat3(t *testing.T, n *Node) {
+// setFormat marks the directory of a stopped node as one of some format.
+func setFormat(t *testing.T, n *Node, format int) {
 	f, err := n.Disk.FS().Create(formatFile, vfs.WriteCategoryUnspecified)
 	if err == nil {
-		_, err = io.WriteString(f, "dynaring data directory, format 3\n")
+		_, err = fmt.Fprintf(f, "dynaring data directory, format %d\n", format)
 		err = errors.Join(err, f.Sync(), f.Close())
 	}
 	if err != nil {
@@ -89,13 +91,13 @@ func TestOfflineUpgradeRaisesTheFormat(t *testing.T) {
 			time.Sleep(5 * time.Second)
 		}
 		c.mustFault(t, "stop n1", "stop n2", "stop n3", "speak n1 8 9", "speak n2 8 9")
-		setFormat3(t, c.Node("n1"))
+		setFormat(t, c.Node("n1"), 3)
 		c.mustFault(t, "start n1", "start n2")
 		time.Sleep(15 * time.Second)
 		if _, err := ask("n1", "HSETEX", "h", "EX", "100", "FIELDS", "1", "f", "v"); err != nil {
 			t.Fatal(err)
 		}
-		if text := readDataDir(t, c.Node("n1"))["DYNARING"]; !strings.HasSuffix(text, "format 8\n") {
+		if text := readDataDir(t, c.Node("n1"))["DYNARING"]; !strings.HasSuffix(text, fmt.Sprintf("format %d\n", upgrade.PreviousFormat)) {
 			t.Errorf("the directory says %q", text)
 		}
 	})

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/clusterconfig"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
-	"github.com/dynaring/dynaring/ring/upgrade"
+	"github.com/dynaring/dynaring/storage"
 )
 
 // wantMaxData fails unless n1 shows a bound, once the nodes have had the time to seed theirs.
@@ -33,23 +33,26 @@ func TestMaxmemoryBoundsANewCluster(t *testing.T) {
 
 // A forgotten maxmemory never bounds an upgraded cluster, even if a node brings it with an empty disk.
 func TestUpgradedClusterMustChooseItsBound(t *testing.T) {
-	release, maxmemory, maxData := upgrade.PreviousRelease, "", ""
+	maxmemory, maxData := "", ""
 	o := Options{Seed: 1, Configure: func(name string, cfg *config.Config) {
-		if cfg.CompatibleWith = release; name == "n3" {
+		if name == "n3" {
 			cfg.MaxMemory, cfg.MaxData, cfg.MaxMemoryPolicy = maxmemory, maxData, "allkeys-lru"
 		}
 	}}
 	inClusterWith(t, o, threeNodes, func(c *Cluster, ask func(string, ...string) (any, error)) {
-		release, maxmemory = "", "1mb"
-		c.mustFault(t, "stop n3")
+		maxmemory = "1mb"
+		for _, name := range threeNodes {
+			c.mustFault(t, "stop "+name)
+			setFormat(t, c.Node(name), storage.FormatSiblingRows)
+		}
 		if err := c.Start("n3"); !errors.Is(err, clusterconfig.ErrChooseBound) {
 			t.Fatalf("the start on the old directory: %v", err)
 		}
 
 		maxmemory = ""
-		c.mustFault(t, "start n3", "stop n1", "start n1", "stop n2", "start n2")
+		c.mustFault(t, "start n3", "start n1", "start n2")
 		succeed(t, c.AwaitReady())
-		time.Sleep(10 * time.Second) // all directories get the new format
+		time.Sleep(10 * time.Second) // the register records the cluster's past
 		c.mustFault(t, "stop n1", "start n1", "stop n2", "start n2", "stop n3", "wipe n3")
 		maxmemory = "1mb"
 		for range 2 { // a supervisor starts it again

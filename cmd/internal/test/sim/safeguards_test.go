@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/config"
-	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -79,17 +77,5 @@ func TestMinReplicasHoldsAtEveryNode(t *testing.T) {
 		s.want("eu2", "EXISTS k", "(integer) 1")
 		s.want("eu1", "CONFIG SET min-replicas-max-lag 0", "OK")
 		s.await("eu2", "SET k new", "OK")
-	})
-}
-
-// A node of the previous release would ignore these safeguards.
-func TestSafeguardsWaitForTheUpgrade(t *testing.T) {
-	testenv.Medium(t)
-	inSite(t, 3, func(cfg *config.Config) { cfg.CompatibleWith = upgrade.PreviousRelease }, func(s *siteRun) {
-		s.want("eu1", "CLIENT PAUSE 600000", "-ERR no client was paused, because some nodes run the previous release")
-		s.want("eu1", "CLIENT KILL TYPE pubsub", "-UNCERTAIN CLIENT KILL has acted at this node alone")
-		s.want("eu1", "CLIENT KILL ID 999", "(integer) 0")
-		s.want("eu1", "CONFIG SET min-replicas-to-write 1", "-ERR min-replicas-to-write is refused until")
-		s.want("eu1", "SET k v", "OK")
 	})
 }

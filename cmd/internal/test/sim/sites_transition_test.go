@@ -10,7 +10,6 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/ring/upgrade"
 )
 
 // A home that moves waits for a write that the old home has accepted, and not stored yet.
@@ -77,22 +76,18 @@ func TestSitesMoveAwaitsHints(t *testing.T) {
 // A new site takes writes before the others know that it has loaded. No removal without force may take it
 // for empty then, however long that news is under way (invariant: no lost writes).
 func TestSitesRemovalAtTheEndOfLoading(t *testing.T) {
-	for _, compatibleWith := range []string{"", upgrade.PreviousRelease} {
-		t.Run("compatible-with="+compatibleWith, func(t *testing.T) {
-			inSite(t, 1, func(c *config.Config) { c.CompatibleWith = compatibleWith }, func(s *siteRun) {
-				s.startSite("us", 1)
-				s.await("eu1", "DCLUSTER SITE ADD us NODES 1 HOME none", "Nodes that are started")
-				s.awaitFirst("us1", "SET order paid", "OK")
-				s.cut("us")
-				s.want("eu1", "DCLUSTER SITE REMOVE us", "-ERR site us may have ended its loading")
-				s.want("eu1", "DCLUSTER SITE HOME eu DATABASES 0", "-ERR site us may have ended its loading")
-				s.Net.Heal()
-				s.await("eu1", "DCLUSTER SITE REMOVE us", "Site us refuses writes")
-				s.awaitStatus("eu1", "that us is removed", func(status report.Status) bool { _, has := status.Site("us"); return !has })
-				s.want("eu1", "GET order", "paid")
-			})
-		})
-	}
+	inSite(t, 1, nil, func(s *siteRun) {
+		s.startSite("us", 1)
+		s.await("eu1", "DCLUSTER SITE ADD us NODES 1 HOME none", "Nodes that are started")
+		s.awaitFirst("us1", "SET order paid", "OK")
+		s.cut("us")
+		s.want("eu1", "DCLUSTER SITE REMOVE us", "-ERR site us may have ended its loading")
+		s.want("eu1", "DCLUSTER SITE HOME eu DATABASES 0", "-ERR site us may have ended its loading")
+		s.Net.Heal()
+		s.await("eu1", "DCLUSTER SITE REMOVE us", "Site us refuses writes")
+		s.awaitStatus("eu1", "that us is removed", func(status report.Status) bool { _, has := status.Site("us"); return !has })
+		s.want("eu1", "GET order", "paid")
+	})
 }
 
 // awaitFirst is await without backoff, so it returns well within a WAN delay of the first such reply.
