@@ -13,7 +13,7 @@ func TestUpgradeOfSites(t *testing.T) {
 	c.n(1).program, c.n(2).program = previous, previous
 	c.found()
 	east := c.n(1)
-	east.changeSites("ADD", "west", "THIS", "east", "NODES", 2)
+	east.changeSites("ADD", "west", "THIS", "east", "NODES", 2, "HOME", "none")
 	nodes := []*server{east, c.n(2)}
 	for _, name := range []string{"w1", "w2"} {
 		s := newServer(t, name, freePorts(t, 1), "--site", "west", "--join", east.gossipAddr(), "--max-key", "1MiB")
