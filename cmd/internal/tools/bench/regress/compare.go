@@ -96,10 +96,5 @@ func (s scenario) compare(ctx context.Context, o measure.Options, programs [2]st
 }
 
 func (s scenario) mayBeWorse(all []turns) bool {
-	for i, t := range all {
-		if t.regressions() != nil {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(all, func(t turns) bool { return t.regressions() != nil })
 }
