@@ -30,6 +30,7 @@
 //	leadership   who leads a slot: probers, epochs and failovers; its driver runs it in a node
 //	route        choosing nodes; their health and latency; relays; admission control; errors
 //	command      how a command is described and run; the commands themselves are in resp/commands
+//	strict       which keys are strict
 //
 // Two features that work across nodes have their folders here: snapshot, from which resp/backup writes
 // its files, and eviction.

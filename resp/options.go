@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/eviction/access"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/coordinator/plan"
+	"github.com/dynaring/dynaring/coordinator/strict"
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/resp/acl/aclcmd"
@@ -99,6 +100,7 @@ type Options struct {
 
 	// Access tracks the use of keys for eviction; nil: nothing does.
 	Access *access.Tracker
+	Strict *strict.Keys // nil: no key is strict
 
 	// KeyRate returns how often a key is used in the cluster, per second; nil: that is not known.
 	KeyRate func(ctx context.Context, db uint8, key []byte) (float64, error)

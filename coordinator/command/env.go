@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/eviction/access"
+	"github.com/dynaring/dynaring/coordinator/strict"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -25,6 +26,7 @@ type Env struct {
 	Log      *slog.Logger
 	Gate     Gate            // nil: all members speak this node's version
 	Access   *access.Tracker // nil: the use of keys is not tracked
+	Strict   *strict.Keys    // nil: no key is strict
 
 	RequestMemory budget.Limit
 

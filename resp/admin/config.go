@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
+	"github.com/dynaring/dynaring/coordinator/strict"
 	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
@@ -279,7 +280,7 @@ const EventsName = "notify-keyspace-events"
 var NodeDefaultNames = append([]string{EventsName, minReplicasName, maxLagName}, encodingNames...)
 
 // ClusterParameterNames are the parameters that have one value for the whole cluster.
-var ClusterParameterNames = slices.Concat([]string{MaxmemoryName, RedisVersionName}, NodeDefaultNames, maxdata.ParameterNames)
+var ClusterParameterNames = slices.Concat([]string{MaxmemoryName, RedisVersionName, strict.ParameterName}, NodeDefaultNames, maxdata.ParameterNames)
 
 // ClusterParameters keeps the parameters that have one value for the whole cluster:
 // [ClusterParameterNames]. It is given only values that have been checked.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
+	"github.com/dynaring/dynaring/coordinator/strict"
 )
 
 // memoryUnits are the units of memory sizes, in any case.
@@ -242,4 +243,12 @@ func checkDatabases(_, text string) (string, error) {
 		return "", fault("argument " + err.Error())
 	}
 	return databases.String(), nil
+}
+
+func checkStrictPrefixes(_, text string) (string, error) {
+	prefixes, err := strict.Parse(text)
+	if err != nil {
+		return "", fault("argument " + err.Error())
+	}
+	return prefixes.String(), nil
 }

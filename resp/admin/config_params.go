@@ -1,6 +1,10 @@
 package admin
 
-import "math"
+import (
+	"math"
+
+	"github.com/dynaring/dynaring/coordinator/strict"
+)
 
 // parameters returns the parameters of Redis 7.4, with their defaults and bounds. The server
 // only stores and returns most of them: config_effect.go says which.
@@ -157,6 +161,7 @@ func parameters() []*parameter {
 		yesNo("stop-writes-on-bgsave-error", "yes"),
 		memory("stream-node-max-bytes", 4096, 0, math.MaxInt64),
 		number64("stream-node-max-entries", 100, 0, math.MaxInt64),
+		anyText(strict.ParameterName, "").checked(checkStrictPrefixes),
 		fixed("supervised", "no"),
 		fixed("syslog-enabled", "no"),
 		fixed("syslog-facility", "local0"),

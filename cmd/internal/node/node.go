@@ -31,6 +31,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/eviction/access"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/coordinator/eviction/usage"
+	"github.com/dynaring/dynaring/coordinator/strict"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/panics"
@@ -70,6 +71,7 @@ type Node struct {
 	store       *storage.Store
 	replica     *replica.Replica
 	bound       *maxdata.Monitor
+	strict      strict.Keys
 	mesh        mesh.Mesh
 	feed        *changefeed.Feed
 	coordinator *coordinator.Coordinator

@@ -58,7 +58,7 @@ func (n *Node) serverOptions() resp.Options {
 		ConfirmedTime: n.clockSync.ConfirmedTime,
 		TempFile:      func() (output.TempFile, error) { return n.store.TempFile() },
 		Bound:         n.bound, Dial: n.deps.Dial, Now: n.deps.Now, Logger: n.log.With("part", "resp"), Panics: n.panics, KeyRate: n.workload.KeyRate,
-		Access: n.access, Redis70: func() bool { return n.cfg.Redis70 || n.settings.AnnouncesRedis70() },
+		Access: n.access, Strict: &n.strict, Redis70: func() bool { return n.cfg.Redis70 || n.settings.AnnouncesRedis70() },
 		PipelineOrder: config.PipelineOrders[n.cfg.PipelineOrder],
 		IsStandalone:  n.isStandalone, Delegate: delegate.Client{Router: n.coordinator.Router, Manager: n.coordinator.Manager},
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
+	"github.com/dynaring/dynaring/coordinator/strict"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/paxos/register"
@@ -44,6 +45,7 @@ type Options struct {
 	// what the denied ones have set.
 	LoginsAreConfirmed func() bool
 
+	Strict *strict.Keys // gets the cluster's strict-prefixes
 	Store  *storage.Store
 	Mesh   *mesh.Mesh
 	Logger *slog.Logger
@@ -136,6 +138,7 @@ func (t *Table) Parameters() maxdata.Parameters {
 		all = merge(all, t.file)
 	}
 	all[admin.RedisVersionName] = t.redisVersion
+	all[strict.ParameterName] = t.opt.Strict.Prefixes().String()
 	layered := merge(t.file, t.cluster, t.own)
 	for _, name := range admin.NodeDefaultNames {
 		all[name] = layered[name]
@@ -164,6 +167,7 @@ func (t *Table) refresh() {
 			t.cluster, t.revision = cluster, v.Revision
 		}
 	}
+	t.refreshStrictPrefixes()
 	all := merge(t.file, t.cluster, t.own)
 	if !hasBound(t.cluster) {
 		delete(all, maxdata.MaxDataName)
@@ -251,7 +255,7 @@ func (t *Table) SetLocally(changes maxdata.Parameters) (revert func(), ok bool) 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	needsCluster := func(name string) bool {
-		return !maxdata.IsKnownToRedis(name) || name == admin.RedisVersionName || isFixedByBound(t.cluster, name)
+		return !maxdata.IsKnownToRedis(name) || name == admin.RedisVersionName || name == strict.ParameterName || isFixedByBound(t.cluster, name)
 	}
 	if slices.ContainsFunc(slices.Collect(maps.Keys(changes)), needsCluster) {
 		return nil, false

@@ -116,7 +116,7 @@ var lines = [][]string{
 	},
 	{"coordinator/eviction/access"},
 	{"coordinator/eviction/maxdata"},
-	{"coordinator/command/proto"},
+	{"coordinator/command/proto", "coordinator/strict"},
 
 	// The local replica.
 	{"replica"},
@@ -170,7 +170,7 @@ var outside = []string{"cmd/internal/test/blackbox", "cmd/internal/test/gray", "
 var pure = []string{
 	"resp/backup/policy", "cmd/internal/node/console/ringchart", "cmd/internal/node/status/report",
 	"resp/commands/geo", "storage/hyperloglog", "storage/rdb", "coordinator/command/spec",
-	"storage/stream", "coordinator/commitpoint", "coordinator/leadership", "coordinator/plan", "coordinator/txn/locktable", "coordinator/txn/receipt", "coordinator/waitq",
+	"storage/stream", "coordinator/commitpoint", "coordinator/leadership", "coordinator/plan", "coordinator/strict", "coordinator/txn/locktable", "coordinator/txn/receipt", "coordinator/waitq",
 	"resp/acl", "resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "coordinator/command/proto", "resp/script/scriptstore",
 	"ring", "ring/clustertime", "ring/fencing", "ring/paxos", "storage/codec", "storage/fulldisk", "storage/listpos", "storage/rowkey", "storage/version",
 	"storage/version/hlc", "storage/version/sorted", "storage/version/vclock", "storage/version/zset",

@@ -221,7 +221,7 @@ hide-user-data-from-log cluster-announce-human-nodename max-new-connections-per-
 server-cpulist bio-cpulist aof-rewrite-cpulist bgsave-cpulist`
 
 // ownParameters are the parameters that no Redis has.
-const ownParameters = "max-data evict-databases announce-redis-version"
+const ownParameters = "max-data evict-databases announce-redis-version strict-prefixes"
 
 // TestParametersLikeRedis: CONFIG has exactly the parameters of Redis, with its defaults. Only
 // parameters that the start sets, or that describe this server, have other values.
