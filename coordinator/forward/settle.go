@@ -24,8 +24,8 @@ import (
 // GivesReceipts reports whether writes at some quorum get their replies although their leader is lost. A receipt cannot tell whether
 // another site has a write.
 func (fw *Forwarder) GivesReceipts(asked route.Quorum) bool {
-	r := fw.router.Ring()
-	return r != nil && !asked.TwoSites && fw.router.WriteQuorum(asked.W, r.Lookup(0).Width) > 1
+	w, _ := fw.router.SlotWriteQuorum(asked, 0)
+	return w > 1 && !asked.TwoSites
 }
 
 // nameRequest gives a frame an ID if it has a write that its leader holds.

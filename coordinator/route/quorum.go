@@ -20,3 +20,13 @@ func quorumSize(asked, own, width int) int {
 	}
 	return max(1, min(asked, width))
 }
+
+// SlotWriteQuorum returns the W of a write in a slot, and the width of the slot's preference list. Both are 0 without a ring.
+func (rt *Router) SlotWriteQuorum(asked Quorum, slot uint16) (w, width int) {
+	r := rt.Ring()
+	if r == nil {
+		return 0, 0
+	}
+	width = r.Lookup(slot).Width
+	return rt.WriteQuorum(asked.W, width), width
+}
