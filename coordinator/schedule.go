@@ -94,7 +94,7 @@ func (p *Pipeline) planWaves(where placement, transactions []plan.Transaction, f
 		c, at := &p.Calls[i], &p.spots[i]
 		d := plan.Call{Slot: c.Key.Slot, Writes: c.Class != command.Reading || at.amongWrites, Continues: c.Continues, Attached: at.attached, Failed: at.done, Group: at.group}
 		if !at.done { // else it may have no row
-			d.ReleaseBarrier, d.Leaderless, d.Updates = c.ReleaseBarrier, c.Since == spec.Own, c.Class == command.RMW
+			d.ReleaseBarrier, d.Leaderless, d.Updates = c.ReleaseBarrier, c.Since == spec.Own && !c.Conditional, c.Class == command.RMW
 		}
 		p.described = append(p.described, d)
 	}

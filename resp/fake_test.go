@@ -218,7 +218,7 @@ func (t *fakeCellAccess) Written() *version.Version { return &t.u.Delta.Versions
 
 func (t *fakeCellAccess) Change(c replica.Change) (err error) {
 	var next *version.Cell
-	switch c.Kind {
+	switch t.m.Rule = c.Rule; c.Kind {
 	case replica.Incr:
 		next, t.u.Delta, t.u.Number, err = t.cell.Increment(t.m, c.By)
 	case replica.Renew:

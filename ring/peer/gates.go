@@ -4,4 +4,7 @@ package peer
 // understand. When Oldest reaches a version, delete its gates, and the compiler shows the code
 // that can go.
 
-// Version 11 has introduced nothing yet.
+// What version 11 introduced.
+const (
+	VersionConditionalWrites Version = 11 // IFCONTEXT, KEEPTTL and an empty CONTEXT in DPUT and DDEL
+)

@@ -70,7 +70,7 @@
 //	head*.go              heads, their merges, and the [Projection] that a command loads into one
 //	transfer.go           merges another replica's copy, span by span
 //
-// carry.go takes the siblings of a string or a field to another key.
+// carry.go takes the siblings of a string or a field to another key. condition.go tells whether a client has seen them all.
 //
 // The other forms are in excerpt*.go and summary.go.
 //

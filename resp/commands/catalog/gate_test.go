@@ -35,3 +35,16 @@ func TestGatesNeedAllMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestOptionsOfDPutNeedAllMembers(t *testing.T) {
+	t.Parallel()
+	k, gate := newKey(t, 10, 1000), &testGate{speaks: peer.VersionConditionalWrites - 1}
+	k.Gate = gate
+	for _, words := range [][]string{
+		{"DPUT", "k", "v", "IFCONTEXT", ""}, {"DDEL", "k", "IFCONTEXT", ""}, {"DPUT", "k", "v", "KEEPTTL"}, {"DPUT", "k", "v", "CONTEXT", ""},
+	} {
+		if got := k.text(words...); !strings.HasSuffix(got, "upgrade the others first\r\n") || k.cell != nil {
+			t.Errorf("%q during the upgrade: %q", words, got)
+		}
+	}
+}

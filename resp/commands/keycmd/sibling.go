@@ -25,22 +25,24 @@ var siblingCommands = []command.Command{
 	{
 		Spec: spec.Spec{
 			Name: "dput", Group: "string", Since: spec.Own, Arity: -3, Flags: "write denyoom", Counterparts: "set hset",
-			Syntax: "key value [FIELD field] [CONTEXT context] [W w:int] " +
+			Syntax: "key value [FIELD field] seen=[CONTEXT context | IFCONTEXT expected] [W w:int] " +
 				"expiration=[EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | " +
-				"PXAT unix-time-milliseconds:time]",
+				"PXAT unix-time-milliseconds:time | KEEPTTL]",
 			Keys:    spec.Keys{spec.Key(1, "OW update")},
 			Summary: "Write a value that replaces the siblings in a context", Cost: spec.ValueSize,
 		},
-		Class: command.Blind, Leaderless: true, Parse: parseDPut, Handler: dput, Event: command.EventNamed("set"), Needs: siblingProjection,
+		Class: command.Blind, Leaderless: true, Parse: parseDPut, Handler: dput, Event: command.EventNamed("set"),
+		Needs: siblingProjection, NeedsBytes: command.NoBytes,
 	},
 	{
 		Spec: spec.Spec{
 			Name: "ddel", Group: "generic", Since: spec.Own, Arity: -4, Flags: "write", Counterparts: "del hdel",
-			Syntax:  "key CONTEXT context [FIELD field] [W w:int]",
+			Syntax:  "key seen=(CONTEXT context | IFCONTEXT expected) [FIELD field] [W w:int]",
 			Keys:    spec.Keys{spec.Key(1, "RM delete")},
 			Summary: "Delete only the siblings in a context", Cost: spec.ValueSize,
 		},
-		Class: command.Blind, Leaderless: true, Parse: parseDDel, Handler: ddel, Event: command.EventNamed("del"), Needs: siblingProjection,
+		Class: command.Blind, Leaderless: true, Parse: parseDDel, Handler: ddel, Event: command.EventNamed("del"),
+		Needs: siblingProjection, NeedsBytes: command.NoBytes,
 	},
 }
 
@@ -48,11 +50,6 @@ var siblingCommands = []command.Command{
 const (
 	dgetClocks uint16 = 1 << iota // WITHCLOCKS
 	dgetID                        // Call.FieldAt is the value of ID, not of FIELD
-)
-
-const (
-	errFieldExpiry = command.Fault("ERR DPUT cannot set the expiry of a field: use HEXPIRE, or EXPIRE on the key")
-	errNoContext   = command.Fault("ERR DDEL needs CONTEXT and the context that DGET returned: it deletes what you have seen")
 )
 
 func parseDGet(c *command.Call) (err error) {
@@ -96,10 +93,8 @@ func dget(tx *command.Tx, c *command.Call) command.Reply {
 		return tx.Fail(errNeedsField(tx, "read", "DGET key FIELD"))
 	}
 	var values []command.Reply
-	for _, s := range tx.Cell().Siblings(tx.Now) {
-		if s.Version.Kind() == version.String { // skip collections, which the newest string hides
-			values = append(values, siblingReply(c, command.Bulk(s.Value), s.Version, tx.Cell().ExpiryOf(s, tx.Now)))
-		}
+	for _, s := range stringSiblings(tx) {
+		values = append(values, siblingReply(c, command.Bulk(s.Value), s.Version, tx.Cell().ExpiryOf(s, tx.Now)))
 	}
 	seen := c.Env.Seen(c.Key, tx.Cell())
 	return command.Array(contextReply(&seen, c), command.Array(values...))
@@ -147,65 +142,6 @@ func clockReply(v *version.Version, name func(vclock.Actor) string) command.Repl
 	return command.Array(out...)
 }
 
-// parseWriteOptions parses the options of DPUT and DDEL in c.Args[from:]. Without CONTEXT the
-// causal context is empty.
-func parseWriteOptions(c *command.Call, from int, expiries bool) (err error) {
-	c.Context = &version.Context{}
-	if c.FieldAt = findOption(c, "FIELD", from); c.FieldAt > 0 {
-		c.Class = command.RMW // what is written depends on the key's type
-	}
-	expires := false
-	for i := from; i < len(c.Args); i++ {
-		arg := c.Args[i]
-		if i++; i == len(c.Args) {
-			return command.ErrSyntax
-		}
-		unit, isTime := command.TimeUnitOf(arg)
-		switch {
-		case command.Is(arg, "CONTEXT"):
-			err = parseContext(c, string(c.Args[i]))
-		case command.Is(arg, "FIELD"):
-		case command.Is(arg, "W"):
-			c.Quorum, err = c.Env.ParseQuorum("W", c.Args[i])
-		case isTime && expiries && c.FieldAt > 0:
-			return errFieldExpiry
-		case isTime && expiries && !expires:
-			expires = true
-			c.Expiry, err = command.ParseExpiry(c.Name, c.Args[i], unit)
-		default:
-			return command.ErrSyntax
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// findOption returns the position of an option's value among the options that begin at from; 0
-// if it is not given.
-func findOption(c *command.Call, name string, from int) (at int) {
-	for i := from; i+1 < len(c.Args); i += 2 {
-		if command.Is(c.Args[i], name) {
-			at = i + 1
-		}
-	}
-	return at
-}
-
-func parseDPut(c *command.Call) error { return parseWriteOptions(c, 3, true) }
-
-// parseDDel requires CONTEXT, because a deletion with an empty context would delete nothing.
-func parseDDel(c *command.Call) error {
-	if err := parseWriteOptions(c, 2, false); err != nil {
-		return err
-	}
-	if findOption(c, "CONTEXT", 2) == 0 {
-		return errNoContext
-	}
-	return nil
-}
-
 func dput(tx *command.Tx, c *command.Call) command.Reply {
 	switch {
 	case c.FieldAt > 0:
@@ -213,23 +149,44 @@ func dput(tx *command.Tx, c *command.Call) command.Reply {
 	case isCollection(tx): // the write would hide a collection that the client has not seen
 		return tx.Fail(errNeedsField(tx, "write", "DPUT key value FIELD"))
 	}
-	return writeWithContext(tx, c, replica.Change{Kind: replica.Put, Value: c.Args[2], Expiry: c.Expiry.At(tx.Now), Context: c.Context, Rule: version.Kept})
+	expiry := c.Expiry.At(tx.Now)
+	if c.Options&keepsExpiry != 0 {
+		expiry = keptExpiry(tx, c.Context)
+	}
+	return writeWithContext(tx, c, replica.Change{Kind: replica.Put, Value: c.Args[2], Expiry: expiry, Rule: version.Kept})
+}
+
+// keptExpiry returns the latest expiry of the live siblings that a context replaces; 0: never. If it replaces none, as when a
+// concurrent write has replaced them first, all live siblings count. Otherwise each conflict would make the key immortal.
+func keptExpiry(tx *command.Tx, seen *version.Context) int64 {
+	var ofAll, ofReplaced int64
+	for _, s := range stringSiblings(tx) {
+		end := cmp.Or(tx.Cell().ExpiryOf(s, tx.Now), version.Forever)
+		if ofAll = max(ofAll, end); seen.Past.Contains(s.Version.Dot) {
+			ofReplaced = max(ofReplaced, end)
+		}
+	}
+	return cmp.Or(ofReplaced, ofAll) % version.Forever
 }
 
 func ddel(tx *command.Tx, c *command.Call) command.Reply {
 	if c.FieldAt > 0 {
 		return dputField(tx, c, nil)
 	}
-	return writeWithContext(tx, c, replica.Change{Kind: replica.Delete, Context: c.Context})
+	return writeWithContext(tx, c, replica.Change{Kind: replica.Delete})
 }
 
-// writeWithContext applies a change, and answers the writer's new causal context.
+// writeWithContext applies a change with the call's context, and answers the writer's new causal context, or null on a conflict.
 func writeWithContext(tx *command.Tx, c *command.Call, change replica.Change) command.Reply {
-	change.Compacts = !tx.Cell().IsCollection() && len(c.Context.Missing) == 0
+	given, ok := keyContext(tx, c)
+	if !ok {
+		return command.Reply{}
+	}
+	change.Context, change.Compacts = given, !tx.Cell().IsCollection() && len(given.Missing) == 0
 	if tx.Apply(change); tx.Err() != nil {
 		return command.Reply{}
 	}
-	seen := *c.Context
+	seen := *given
 	if change.Compacts {
 		seen.Past = tx.Written().Past // compacted and truncated
 	}

@@ -86,13 +86,12 @@ func siblingProjection(c *command.Call) version.Projection {
 }
 
 // dputField writes a field, or removes it if value is nil, superseding the versions in the
-// client's context. A missing key gets the type that the context was read from, or else its
-// last type, or else becomes a hash.
+// client's context. It answers as [writeWithContext] does.
 func dputField(tx *command.Tx, c *command.Call, value []byte) command.Reply {
 	k, ok := tx.Kind()
 	switch {
 	case !ok:
-		k = cmp.Or(c.ContextKind, tx.Cell().Kind(), version.Hash)
+		k = kindOfNewKey(tx, c)
 	case !datatype.Of(k).HasNamedElements(), c.ContextKind != version.String && c.ContextKind != k:
 		return tx.Fail(command.ErrWrongType)
 	}
@@ -106,8 +105,12 @@ func dputField(tx *command.Tx, c *command.Call, value []byte) command.Reply {
 		}
 		value = zset.FormatScore(score)
 	}
+	given, ok := fieldContext(tx, c, k)
+	if !ok {
+		return command.Reply{}
+	}
 	name := c.Args[c.FieldAt]
-	change := tx.Cell().CloseFieldGaps(k, version.FieldChange{Name: name, Value: value, Context: c.Context})
+	change := tx.Cell().CloseFieldGaps(k, version.FieldChange{Name: name, Value: value, Context: given, KeepExpiry: c.Options&keepsExpiry != 0})
 	e := version.Edit{Kind: k, Changes: []version.FieldChange{change}}
 	if value != nil {
 		if k != version.Set { // members have no values that could conflict
@@ -123,23 +126,22 @@ func dputField(tx *command.Tx, c *command.Call, value []byte) command.Reply {
 	return fieldToken(c, contextAfterWrite(tx, change.Context), k)
 }
 
+// kindOfNewKey returns the type that a write with FIELD gives a missing key: the one that the context was read from, or else
+// the key's last type, or else a hash. A conditional write ignores the last type, which is forgotten when the key is collected.
+func kindOfNewKey(tx *command.Tx, c *command.Call) version.Kind {
+	k := c.ContextKind
+	if !c.Conditional {
+		k = cmp.Or(k, tx.Cell().Kind())
+	}
+	if !datatype.Of(k).HasNamedElements() {
+		return version.Hash
+	}
+	return k
+}
+
 // fieldToken answers the token of a field's causal context. The token is bound to the field and
 // to the key's type, because a hash field and a set member of the same name are different
 // elements.
 func fieldToken(c *command.Call, seen *version.Context, k version.Kind) command.Reply {
 	return command.Bulk([]byte(seen.Token(command.FieldContextScope(c.Key, k, c.Args[c.FieldAt]))))
-}
-
-// parseContext parses the option CONTEXT, for the key or for the named field.
-func parseContext(c *command.Call, token string) (err error) {
-	if c.FieldAt == 0 {
-		*c.Context, err = version.ParseContext(token, command.ContextScope(c.Key))
-		return err
-	}
-	for c.ContextKind = version.String; ; c.ContextKind++ {
-		*c.Context, err = version.ParseContext(token, command.FieldContextScope(c.Key, c.ContextKind, c.Args[c.FieldAt]))
-		if err == nil || c.ContextKind == version.LastKind {
-			return err
-		}
-	}
 }
