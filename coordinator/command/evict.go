@@ -49,6 +49,9 @@ func evict(tx *Tx, c *Call) Reply {
 	if len(c.Args[2]) != 8 {
 		return tx.Fail(ErrSyntax)
 	}
+	if c.Env.Strict.Has(c.Key.Key) && tx.Exists() { // it was chosen before the evictor knew the prefix
+		return Int(0)
+	}
 	if IsFlushRecord(c.Key.Key) { // its sweep would take the flush for finished
 		return Int(0)
 	}

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/strict"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/celltest"
@@ -23,7 +24,8 @@ const (
 // leader is a key's cell at its slot leader. It implements command.CellAccess for deletes.
 type leader struct {
 	command.CellAccess
-	cell *version.Cell
+	cell   *version.Cell
+	strict strict.Keys
 }
 
 func (l *leader) Now() int64          { return deleteNow }
@@ -49,7 +51,7 @@ func (l *leader) evict(t *rapid.T, seen *version.Cell) (counted int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	env := &command.Env{Commands: commands, MaxKey: 1, Evicted: func() { counted++ }}
+	env := &command.Env{Commands: commands, MaxKey: 1, Strict: &l.strict, Evicted: func() { counted++ }}
 	calls, err := env.Calls(nil, commands.Named(command.Evict), command.EvictRequest(keyIn(0, "k"), seen.Digest()))
 	if err == nil {
 		err = calls[0].Write(l)
@@ -58,6 +60,24 @@ func (l *leader) evict(t *rapid.T, seen *version.Cell) (counted int) {
 		t.Fatal(err)
 	}
 	return counted
+}
+
+// An evictor may have chosen a key before the key became strict.
+func TestLeaderEvictsNoStrictKey(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		expiry := rapid.SampledFrom([]int64{0, deleteExpiry}).Draw(t, "expiry")
+		seen, _, _, err := (*version.Cell)(nil).Put(mintAt(1, hlc.TimestampAt(1)), version.Write{Value: []byte("v"), Expiry: expiry})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l := &leader{cell: seen}
+		prefixes, _ := strict.Parse("k")
+		l.strict.Set(prefixes)
+		if counted := l.evict(t, seen); counted != 0 || l.cell != seen {
+			t.Errorf("%d keys are evicted, and the cell is %v", counted, l.cell)
+		}
+	})
 }
 
 // A SET races with the eviction of a string, which all three owners have chosen.

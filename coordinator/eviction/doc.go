@@ -35,6 +35,6 @@
 //	replica/merkle/bytes.go          counts the bytes of live data
 //	cmd/internal/node/clusterconfig  replicates the settings
 //
-// The package must never evict a key without an expiry under a volatile policy, or one outside
-// evict-databases. It must not evict for bytes that the other owners have already freed.
+// The package must never evict a key without an expiry under a volatile policy, one outside
+// evict-databases, or a strict key. It must not evict for bytes that the other owners have already freed.
 package eviction

@@ -36,7 +36,7 @@ const (
 
 // Why a node stays over the bound.
 var (
-	ErrNoCandidates = errors.New("no key is left that maxmemory-policy and evict-databases allow to evict")
+	ErrNoCandidates = errors.New("no key is left that maxmemory-policy, evict-databases and strict-prefixes allow to evict")
 	ErrCatchingUp   = errors.New("this node holds keys that the other owners have deleted, and is catching up")
 
 	errReplicasDiffer = errors.New("the slot leaders hold other versions of the keys than this node, until anti-entropy has run")
@@ -218,8 +218,11 @@ func (e *Evictor) evictBatch(ctx context.Context, s *maxdata.Settings, bytes int
 			return err
 		}
 	}
-	if e.settings == nil || e.settings.Policy != s.Policy || e.settings.Databases != s.Databases {
-		e.settings, e.sweep = s, e.sweepBy(newPolicy(s, e.opts.Usage))
+	spared := e.opts.Pipeline.Env.Strict.Prefixes()
+	if e.settings == nil || e.settings.Policy != s.Policy || e.settings.Databases != s.Databases || !e.sweep.policy.spared.Equal(spared) {
+		p := newPolicy(s, e.opts.Usage)
+		p.spared = spared
+		e.settings, e.sweep = s, e.sweepBy(p)
 	}
 	b := batch{maxKeys: maxBatchKeys, maxBytes: bytes}
 	e.sweep.takesCollections = e.mayEvictCollections()

@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/eviction/access"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
+	"github.com/dynaring/dynaring/coordinator/strict"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -20,7 +21,8 @@ type policy struct {
 	volatile  bool // only keys that have an expiry
 	expired   bool // only keys that have expired, instead of live ones
 	databases maxdata.Databases
-	runs      []run // of databases
+	runs      []run           // of databases
+	spared    strict.Prefixes // strict keys are never evicted
 	// heat is lower for a key that is to be evicted sooner. now is in Unix ms.
 	heat func(key wire.Key, cell *version.Cell, now int64) uint64
 }

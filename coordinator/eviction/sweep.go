@@ -209,7 +209,7 @@ func (s *sweep) visitRow(b *batch, row, value []byte, now int64) {
 	}
 	var key wire.Key
 	key.Slot, key.DB, key.Key, err = rowkey.ParseCell(row)
-	if err != nil || key.Slot >= storage.Slots || !s.policy.databases.Contains(key.DB) {
+	if err != nil || key.Slot >= storage.Slots || !s.policy.databases.Contains(key.DB) || s.policy.spared.Match(key.Key) {
 		return
 	}
 	s.barren[key.Slot] = 0

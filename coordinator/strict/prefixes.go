@@ -68,5 +68,8 @@ func (p Prefixes) Match(key []byte) bool {
 // IsEmpty reports whether there is no prefix.
 func (p Prefixes) IsEmpty() bool { return len(p.sorted) == 0 }
 
+// Equal reports whether both have the same prefixes.
+func (p Prefixes) Equal(other Prefixes) bool { return slices.Equal(p.sorted, other.sorted) }
+
 // String returns the prefixes in the form that Parse reads. Equal sets have equal strings.
 func (p Prefixes) String() string { return strings.Join(p.sorted, " ") }
