@@ -52,6 +52,8 @@ type Options struct {
 	// IsPreloading reports whether the node still loads its first data. It may block for a moment. Once false, it stays so.
 	// nil: there is none.
 	IsPreloading func() bool
+	// HasSettings reports whether the node has learnt the cluster's settings. Once true, it stays so. nil: it has.
+	HasSettings func() bool
 
 	// Users is the cluster's table of users; nil: a table of this server alone, in memory.
 	Users dispatch.UserTable

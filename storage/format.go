@@ -37,8 +37,12 @@ const (
 	// FormatSiblingRows is the first format in which the values of siblings may have rows of their own (long_strings.go).
 	FormatSiblingRows = 8
 
+	// FormatStrictKeys is the first format whose settings may have strict-prefixes. An older program would keep
+	// that setting, and write the keys as ordinary ones.
+	FormatStrictKeys = 10
+
 	// Format is the newest format. A release that stores no new bytes keeps it.
-	Format = 9
+	Format = 10
 
 	adviceOlder = "replace one node after the other: move its directory away, start it with an empty one, under its name and with --join, " +
 		"and wait until DCLUSTER SETTLED says 1; or start the version of dynaring that wrote it"

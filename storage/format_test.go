@@ -64,7 +64,7 @@ func TestRaiseFormat(t *testing.T) {
 
 // storedConstants match "name value" of the constants that end up on disk, by package.
 var storedConstants = map[string]*regexp.Regexp{
-	"storage":         regexp.MustCompile(`^(formatMajor |maxPlace |blobSuffix |valueSuffix |FormatCancelledLeaves )`),
+	"storage":         regexp.MustCompile(`^(formatMajor |maxPlace |blobSuffix |valueSuffix |FormatCancelledLeaves |FormatStrictKeys )`),
 	"storage/rowkey":  regexp.MustCompile(`^[kK]ind[A-Z]\w* ['\d]|^placePast `),
 	"replica/merkle":  regexp.MustCompile(`^leavesFormat `),
 	"resp/acl/users":  regexp.MustCompile(`^withHistory `),

@@ -61,6 +61,9 @@ func (s *Sites) Change(c Change) (string, error) {
 	if err == nil && leavesOneSite(v.Ring, c) {
 		p.text += " Without a second site, clients under DQUORUM SITES 2 get UNCERTAIN for writes, and cannot pop: switch them to SITES 1."
 	}
+	if err == nil && s.opts.Strict.Any() && forcesHome(v.Ring, c) {
+		p.text += " WARNING: this holds for strict keys too, so of two acknowledged writes of such a key, neither may have seen the other."
+	}
 	if err != nil || c.DryRun {
 		return p.text, err
 	}
@@ -101,7 +104,7 @@ func (s *Sites) plan(r *ring.Ring, c Change) (plan, error) {
 	case c.Kind == ring.AddSite:
 		return s.planAdd(r, c)
 	case c.Kind == ring.SetHome && c.Site == "":
-		return planNoHome(c), nil
+		return s.planNoHome(c)
 	case r.Site() == "":
 		return refuse("the cluster has one site, which has no name: there is no site %s", c.Site)
 	case site == nil:
@@ -181,12 +184,7 @@ func (s *Sites) planAdd(r *ring.Ring, c Change) (p plan, _ error) {
 // planFirstHome decides who writes the databases without a home once a site is added. There is no default: with
 // none, two sites grant the same lock, and with a home, the new site refuses writes. this is the name of r's site.
 func (s *Sites) planFirstHome(r *ring.Ring, this, home string) (plan, error) {
-	c := Change{Site: home}
-	for db := range math.MaxUint8 + 1 {
-		if site, _ := r.Home(uint8(db)); site == "" {
-			c.Databases = append(c.Databases, uint8(db))
-		}
-	}
+	c := Change{Site: home, Databases: withoutHome(r)}
 	switch {
 	case len(c.Databases) == 0:
 		return plan{}, nil
@@ -194,7 +192,7 @@ func (s *Sites) planFirstHome(r *ring.Ring, this, home string) (plan, error) {
 		return refuse("say which site writes the databases that have no home. With --home %s only that site does, as locks and queues need, and the others answer READONLY. "+
 			"With --home none every site does, so two sites can grant the same lock, or pop the same job", this)
 	case strings.EqualFold(home, NoHome):
-		return plan{text: "Pops, SET NX and WATCH are exclusive only within a site, unless their database has a home."}, nil
+		return plan{text: "Pops, SET NX and WATCH are exclusive only within a site, unless their database has a home."}, s.refuseNoHome(c.Databases)
 	case home == this && !r.HasOtherSites():
 		c.Force = true // no other site has written, so there is nothing to wait for
 		return plan{homeEvent(c), fmt.Sprintf("Only site %s writes databases %s: the new site answers writes with READONLY.", home, ListDatabases(c.Databases))}, nil
@@ -202,6 +200,16 @@ func (s *Sites) planFirstHome(r *ring.Ring, this, home string) (plan, error) {
 		return refuse("site %s cannot be a home before it has all data: use --home %s. A home can move later, with dynaring cluster site home", home, this)
 	}
 	return s.planHome(r, r.OfSite(home), c)
+}
+
+// withoutHome returns the numbers of all databases that have no home, whether they exist or not.
+func withoutHome(r *ring.Ring) (databases []uint8) {
+	for db := range math.MaxUint8 + 1 {
+		if site, _ := r.Home(uint8(db)); site == "" {
+			databases = append(databases, uint8(db))
+		}
+	}
+	return databases
 }
 
 func (s *Sites) planRemove(r, site *ring.Ring, c Change) (plan, error) {
@@ -245,8 +253,11 @@ func homeEvent(c Change) []ring.Event {
 	return []ring.Event{{Kind: ring.SetHome, Site: c.Site, Of: &ring.SiteEvent{Databases: c.Databases, Force: c.Force}}}
 }
 
-func planNoHome(c Change) plan {
-	return plan{homeEvent(c), fmt.Sprintf("Every site may write databases %s. Pops, SET NX and WATCH are then exclusive only within a site.", ListDatabases(c.Databases))}
+func (s *Sites) planNoHome(c Change) (plan, error) {
+	if err := s.refuseNoHome(c.Databases); err != nil {
+		return plan{}, err
+	}
+	return plan{homeEvent(c), fmt.Sprintf("Every site may write databases %s. Pops, SET NX and WATCH are then exclusive only within a site.", ListDatabases(c.Databases))}, nil
 }
 
 func (s *Sites) planHome(r, site *ring.Ring, c Change) (plan, error) {

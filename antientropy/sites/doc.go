@@ -11,6 +11,7 @@
 //	suspension.go  goes on without a site that is away, so that tombstones can be collected
 //	transition.go  loads a new site, moves a home, and drains a site that leaves
 //	change.go      checks an operator's changes; status.go reports on all of this
+//	strict.go      while there are strict keys, every database needs a home
 //
 // # What depends on sites
 //

@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/dblock"
+	"github.com/dynaring/dynaring/coordinator/strict"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
@@ -28,6 +29,8 @@ type Options struct {
 	SuspendAfter time.Duration
 	ClockMax     int  // the fewest pairs to which this node truncates a clock
 	Steady       bool // a catch-up does not yield to clients' writes
+	Databases    int  // how many there are
+	Strict       *strict.Keys
 
 	Mesh         *mesh.Mesh
 	Store        *storage.Store

@@ -282,6 +282,11 @@ var NodeDefaultNames = append([]string{EventsName, minReplicasName, maxLagName},
 // ClusterParameterNames are the parameters that have one value for the whole cluster.
 var ClusterParameterNames = slices.Concat([]string{MaxmemoryName, RedisVersionName, strict.ParameterName}, NodeDefaultNames, maxdata.ParameterNames)
 
+// IsKnownToRedis reports whether Redis has a parameter of CONFIG too.
+func IsKnownToRedis(name string) bool {
+	return !slices.Contains([]string{maxdata.MaxDataName, maxdata.DatabasesName, strict.ParameterName}, name)
+}
+
 // ClusterParameters keeps the parameters that have one value for the whole cluster:
 // [ClusterParameterNames]. It is given only values that have been checked.
 type ClusterParameters interface {

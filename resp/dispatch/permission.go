@@ -22,6 +22,7 @@ const ErrNotInMulti = command.Fault("ERR Command not allowed inside a transactio
 const (
 	errNoAuth     = command.Fault("NOAUTH Authentication required.")
 	errPreloading = command.Fault("LOADING Redis is loading the dataset in memory")
+	errNoSettings = command.Fault("LOADING this node has not yet learnt the cluster's settings from the other nodes")
 )
 
 // errStrangerStops refuses a client whom the cluster's users may not admit at all.
@@ -64,6 +65,10 @@ func (c *Caller) Authorize(r *Command, args [][]byte) error {
 	case ss.Users.State.Learnt() && c.Server.IsPreloading != nil && c.Server.IsPreloading():
 		if !servedWhileLoading(r) {
 			return errPreloading
+		}
+	case ss.Users.State.Learnt() && c.Server.HasSettings != nil && !c.Server.HasSettings():
+		if !servedWhileLoading(r) {
+			return errNoSettings
 		}
 	case ss.Users.State.Learnt() && ss.User.Unrestricted():
 		ss.UnrestrictedIn = ss.Users

@@ -45,6 +45,7 @@ type Server struct {
 
 	NotJoined    func() error // says what the node waits for; nil: ring.ErrLoading does
 	IsPreloading func() bool  // whether the node still loads its first data; nil: it never does
+	HasSettings  func() bool  // whether the node has learnt the cluster's settings; nil: it has
 
 	// Configuration.
 	Table           *Table

@@ -7,4 +7,5 @@ package peer
 // What version 11 introduced.
 const (
 	VersionConditionalWrites Version = 11 // IFCONTEXT, KEEPTTL and an empty CONTEXT in DPUT and DDEL
+	VersionStrictKeys        Version = 11 // the setting strict-prefixes, KindStrictBarrier, and all that enforces strict keys
 )

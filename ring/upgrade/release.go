@@ -16,7 +16,7 @@ const (
 
 // PreviousFormat is the newest format that the previous release opens. It is below [storage.Format] only if this
 // release stores new bytes.
-const PreviousFormat = storage.Format
+const PreviousFormat = storage.FormatStrictKeys - 1
 
 var versionSyntax = regexp.MustCompile(`^v?(\d+\.\d+)(\.\d+([+-].+)?)?$`)
 

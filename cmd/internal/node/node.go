@@ -97,6 +97,7 @@ type Node struct {
 	users      *users.Table
 	userFile   *userfile.Loader
 	settings   *clusterconfig.Table
+	barrier    *clusterconfig.Barrier
 	usage      *usage.Poller
 	backups    *backup.Scheduler
 	clockSync  *clocksync.Syncer

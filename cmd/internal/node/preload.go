@@ -95,6 +95,9 @@ func (n *Node) preload(ctx context.Context) error {
 		n.awaitFounder(ctx, founding)
 	default:
 		endGrace()
+		if !await(ctx, n.settings.Learnt()) {
+			return nil
+		}
 		if err = n.store.PutMeta(preloadKey, []byte(preloadMark+source)); err == nil {
 			err = n.servePreloader(ctx, unfinished != "" && n.allHaveWaited(founding))
 		}

@@ -44,7 +44,7 @@ func (n *Node) newServer() (*resp.Server, error) {
 	o := n.serverOptions()
 	o.Settings, o.Users, o.ACLFile, o.Renames = a.Settings(), n.userFile, n.userFile, n.cfg.Renames
 	o.PendingPassword = n.userFile.PendingPassword
-	o.NotJoined, o.IsPreloading = notJoined, n.isPreloading
+	o.NotJoined, o.IsPreloading, o.HasSettings = notJoined, n.isPreloading, n.settings.IsLearnt
 	return resp.New(o)
 }
 

@@ -67,7 +67,7 @@ func (n *Node) serveRESP(ctx context.Context) error {
 		return err
 	})
 	g.Go(func() error {
-		if await(ctx, n.mesh.Gossip.Joined()) && await(ctx, n.users.Learnt()) && await(ctx, n.preloaded) { // until then clients are told LOADING
+		if await(ctx, n.mesh.Gossip.Joined()) && await(ctx, n.users.Learnt()) && await(ctx, n.settings.Learnt()) && await(ctx, n.preloaded) { // until then clients are told LOADING
 			if advice := n.cfg.SentinelWarning(n.addrMode()); advice != "" {
 				n.log.Warn(advice)
 			}

@@ -22,9 +22,6 @@ const (
 // ParameterNames are the parameters of CONFIG that have one value for the whole cluster.
 var ParameterNames = []string{MaxDataName, PolicyName, DatabasesName, logFactorName, decayTimeName}
 
-// IsKnownToRedis reports whether Redis has a parameter of CONFIG too.
-func IsKnownToRedis(name string) bool { return name != MaxDataName && name != DatabasesName }
-
 // Parameters returns all of the settings.
 func (s *Settings) Parameters() Parameters {
 	return Parameters{

@@ -32,7 +32,10 @@ func (r *Register) Serve(req *peer.Request, body []byte) {
 
 // answer applies a request to this node's acceptor. It returns a vote only when that is on disk.
 func (r *Register) answer(q paxos.Request) (reply paxos.Reply, err error) {
-	learnt := r.update(func(a *paxos.Acceptor) { reply = a.Answer(r.actor, q) })
+	learnt := r.update(func(a *paxos.Acceptor) {
+		reply = a.Answer(r.actor, q)
+		r.hear(q.Stamp, q.Informed)
+	})
 	if reply.Granted {
 		return reply, r.save()
 	}
@@ -50,6 +53,7 @@ func (r *Register) learn(reply paxos.Reply) {
 				r.informed.Add(reply)
 			}
 		}
+		r.hear(reply.Stamp, reply.Informed)
 	})
 	if learnt {
 		r.saveLearnt()

@@ -41,6 +41,7 @@ type Register struct {
 	acceptor paxos.Acceptor // may be ahead of the disk
 	survey   paxos.Survey   // nil once it is complete
 	informed paxos.Survey   // those in survey that go by their value
+	hasHeard bool           // see Copy
 
 	saving chan struct{}  // a mutex for stored, held across a disk write
 	stored paxos.Acceptor // what the disk holds
@@ -78,6 +79,9 @@ type Copy struct {
 	paxos.Value // the latest that is known to be chosen
 	// Uninformed: the value must not be used, because the node has yet to hear from the cluster.
 	Uninformed bool
+	// HasHeard: since its start, an uninformed node has caught up with an informed one. The value then includes
+	// every change that all members had at that time.
+	HasHeard bool
 	// Surveyed: the value includes every change that was acknowledged before the node's start.
 	Surveyed bool
 }
@@ -86,7 +90,7 @@ type Copy struct {
 func (r *Register) Copy() Copy {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return Copy{r.acceptor.Chosen, r.acceptor.Uninformed, r.survey == nil}
+	return Copy{r.acceptor.Chosen, r.acceptor.Uninformed, r.hasHeard, r.survey == nil}
 }
 
 // Settled reports whether this node knows of no round that has yet to run.
@@ -102,12 +106,12 @@ func (r *Register) snapshot() paxos.Acceptor {
 // value holds at once, even if the disk hangs.
 func (r *Register) update(change func(*paxos.Acceptor)) (learnt bool) {
 	r.mu.Lock()
-	before, surveying := r.acceptor, r.survey != nil
+	before, surveying, hadHeard := r.acceptor, r.survey != nil, r.hasHeard
 	change(&r.acceptor)
 	r.checkSurvey()
-	after, surveyEnded := r.acceptor, surveying && r.survey == nil
+	after, surveyEnded, heard := r.acceptor, surveying && r.survey == nil, r.hasHeard != hadHeard
 	r.mu.Unlock()
-	learnt = before.Chosen.Stamp() != after.Chosen.Stamp() || before.Uninformed != after.Uninformed || surveyEnded
+	learnt = before.Chosen.Stamp() != after.Chosen.Stamp() || before.Uninformed != after.Uninformed || surveyEnded || heard
 	if learnt {
 		r.opt.OnChange()
 	}
@@ -115,6 +119,13 @@ func (r *Register) update(change func(*paxos.Acceptor)) (learnt bool) {
 		wakeup.Signal(r.voted)
 	}
 	return learnt
+}
+
+// hear notes that the acceptor has been compared with that of a node which has a value with some stamp. mu is held.
+func (r *Register) hear(theirs paxos.Stamp, isInformed bool) {
+	if isInformed && r.acceptor.Uninformed && !r.acceptor.Chosen.Stamp().Before(theirs) {
+		r.hasHeard = true
+	}
 }
 
 // checkSurvey ends the survey if it is complete, this node's own votes included. mu is held.
@@ -130,6 +141,9 @@ func (r *Register) checkSurvey() {
 		a.Uninformed = false
 	}
 }
+
+// Sync returns when the value that Copy has returned, or a later one, is on disk.
+func (r *Register) Sync() error { return r.save() }
 
 // save returns when the acceptor as it is now, or a later state of it, is on disk.
 func (r *Register) save() error {

@@ -122,7 +122,7 @@ func clusterFacts(s report.Status) report.Record {
 	return newRow("Cluster ID", s.Cluster, "Asked", s.Self,
 		"Replicas (N)", strconv.Itoa(s.N), "Read quorum (R)", strconv.Itoa(s.R), "Write quorum (W)", strconv.Itoa(s.W),
 		"Placement", s.Placement, "Partitions", strconv.Itoa(s.Partitions), "Tokens per node", tokens,
-		"Peer protocol", strconv.Itoa(s.Protocol), "Siblings per read", s.VersionsRead, "Eviction", s.Eviction)
+		"Peer protocol", strconv.Itoa(s.Protocol), "Siblings per read", s.VersionsRead, "Eviction", s.Eviction, "Strict prefixes", s.StrictPrefixes)
 }
 
 // memberDetails returns a member's row in each of several tables, which are narrow enough for a

@@ -25,7 +25,7 @@ import (
 var reloadable = slices.Concat([]string{"log-level", "requirepass", "protected-mode", "max-clients", "max-value", settings.RedisConfigFlag, settings.UserFlag, settings.RescueFlag,
 	"cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca",
 	"tls-cert-file", "tls-key-file", "tls-key-file-pass", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-auth-clients-user", "peer-tls-transition"},
-	settings.BackupFlags, settings.BoundFlags)
+	settings.BackupFlags, settings.ClusterFlags)
 
 // flagValues returns the value of each flag as text.
 func flagValues(fs *flag.FlagSet) map[string]string {

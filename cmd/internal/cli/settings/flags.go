@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
+	"github.com/dynaring/dynaring/coordinator/strict"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/backup/destination"
 )
@@ -26,15 +27,15 @@ type Settings struct {
 // BackupFlags are the flags for the backups that a cluster makes of itself.
 var BackupFlags = append([]string{"backup-to", "backup-schedule", "backup-keep", "backup-rdb-version"}, destination.S3Flags...)
 
-// BoundFlags are the flags for the bound on each node's data. Each is a parameter of CONFIG.
-var BoundFlags = []string{maxdata.MaxDataName, admin.MaxmemoryName, maxdata.PolicyName, maxdata.DatabasesName}
+// ClusterFlags are the flags for settings of the whole cluster. Each is a parameter of CONFIG.
+var ClusterFlags = []string{maxdata.MaxDataName, admin.MaxmemoryName, maxdata.PolicyName, maxdata.DatabasesName, strict.ParameterName}
 
 // Groups arranges the help; every flag of serve is in one group.
 var Groups = []cli.FlagGroup{
 	{Title: "Who and where", Flags: []string{"name", "addr", "addr-mode", "cluster-addr", "cluster-replica-addr", "peer-addr", "gossip-addr", "http-addr", "sentinel-addr", "sentinel-name", "sentinel-no-replicas", "replica-addr", "advertise-host", "unixsocket", "unixsocketperm", "data-dir"}},
 	{Title: "The cluster (n, placement, partitions and tokens are fixed when it is founded)", Flags: []string{"join", "first-nodes", "n", "r", "w", "placement", "partitions", "tokens", "weight", "zone", "site", "site-suspend-after", "site-delay"}},
 	{Title: "Data", Flags: []string{"durability", "pipeline-order", "lease-reads", "clock-max", "cache", "min-free-disk", "hint-limit", "whole-limit", "background-p99", "background-rate"}},
-	{Title: "A bounded cache (the cluster's settings: a flag counts when it is new or changed)", Flags: BoundFlags},
+	{Title: "A bounded cache, and strict keys (for the cluster: a flag counts when it is new or changed)", Flags: ClusterFlags},
 	{Title: "Backups", Flags: append([]string{saveToFlag}, BackupFlags...)},
 	{Title: "Safety", Flags: []string{"requirepass", "aclfile", UserFlag, RescueFlag, "protected-mode", renameFlag, "http-auth", "cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca", "peer-tls-transition"}},
 	{Title: "TLS for clients", Flags: []string{"tls-addr", "tls-cluster-addr", "tls-cluster-replica-addr", "tls-sentinel-addr", "tls-replica-addr", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
@@ -97,6 +98,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.Var(parameterValue{admin.MaxmemoryName, &c.MaxMemory}, admin.MaxmemoryName, "`SIZE` Redis's name for --max-data, which wins if both are given")
 	fs.Var(parameterValue{maxdata.PolicyName, &c.MaxMemoryPolicy}, maxdata.PolicyName, "`POLICY` beyond it, as in Redis: allkeys-lru, volatile-ttl, …\n(default: noeviction)")
 	fs.Var(parameterValue{maxdata.DatabasesName, &c.EvictDatabases}, maxdata.DatabasesName, "`NUMBER,…` of the databases whose keys may be evicted (default: all)")
+	fs.Var(parameterValue{strict.ParameterName, &c.StrictPrefixes}, strict.ParameterName, "`PREFIXES` of the keys that need a majority of their owners,\nas in \"stock: lock:\"")
 
 	fs.StringVar(&c.Backups.To, "backup-to", "", "`FOLDER` or s3://BUCKET/PREFIX, to which the cluster backs itself up")
 	fs.StringVar(&c.Backups.Schedule, "backup-schedule", c.Backups.Schedule, "`WHEN` an interval (6h), a cron line in UTC (\"0 3 * * *\"),\nor off: only for BGSAVE")

@@ -138,10 +138,12 @@ func TestRedisConfTypeset(t *testing.T) {
 func TestRewriteAddsOnlyNamesOfRedis(t *testing.T) {
 	set := []admin.Parameter{
 		{Name: "max-data", Value: "1048576"}, {Name: "evict-databases", Value: "1"}, {Name: "maxmemory-policy", Value: "allkeys-lru"},
+		{Name: "strict-prefixes", Value: "lock: stock:"},
 	}
 	for old, want := range map[string]string{
-		"hz 5\n":         "hz 5\nmaxmemory-policy allkeys-lru\n",
-		"max-data 5mb\n": "max-data 1048576\nmaxmemory-policy allkeys-lru\n",
+		"hz 5\n":                  "hz 5\nmaxmemory-policy allkeys-lru\n",
+		"strict-prefixes a: b:\n": "strict-prefixes \"lock: stock:\"\nmaxmemory-policy allkeys-lru\n",
+		"max-data 5mb\n":          "max-data 1048576\nmaxmemory-policy allkeys-lru\n",
 	} {
 		if got, err := rewriteRedis("redis.conf", []byte(old), set); err != nil || string(got) != want {
 			t.Errorf("%q becomes %q, %v", old, got, err)

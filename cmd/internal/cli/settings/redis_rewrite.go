@@ -8,7 +8,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/resp/admin"
 )
 
@@ -28,7 +27,7 @@ func rewriteRedis(file string, old []byte, set []admin.Parameter) ([]byte, error
 	}
 	for _, p := range set {
 		inFile := now.last[p.Name].at != ""
-		if inFile && now.draft.Value(p.Name) == p.Value || !inFile && !maxdata.IsKnownToRedis(p.Name) {
+		if inFile && now.draft.Value(p.Name) == p.Value || !inFile && !admin.IsKnownToRedis(p.Name) {
 			continue
 		}
 		place := -1

@@ -77,7 +77,7 @@ func rewriteTOML(old []byte, start, changed []admin.Parameter) ([]byte, error) {
 		switch flag := parameterFlags[p.Name]; flag {
 		case "":
 			hasKey := slices.ContainsFunc(bytes.Split(old, []byte("\n")), func(line []byte) bool { return isKey(line, p.Name) })
-			if hasKey && slices.Contains(BoundFlags, p.Name) { // that key would win over a line
+			if hasKey && slices.Contains(ClusterFlags, p.Name) { // that key would win over a line
 				set[p.Name] = p.Value
 			} else {
 				add(p)

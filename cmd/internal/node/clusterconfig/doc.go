@@ -4,6 +4,9 @@
 //	edits.go          an edit of the file changes the settings for eviction at the next start
 //	maxmemory.go      why an upgraded cluster takes no bound from that line alone
 //	redis_version.go  the version of Redis that the cluster announces
+//	strict.go         strict-prefixes: when the cluster may have them, and when a node has learnt them
+//	strict_line.go    how a file or flag seeds and edits them
+//	barrier.go        CONFIG SET waits until they hold at all members
 //
 // The cluster's value of a setting wins over a node's file or flag, unless that was just edited. While there is no max-data,
 // the settings for eviction evict nothing, so a node may have values of its own: from its file, or from a
@@ -14,4 +17,5 @@
 // Those of its file stay its own.
 //
 // Only an operator may make the cluster announce a newer version of Redis than it did before.
+// No node may have strict-prefixes of its own.
 package clusterconfig

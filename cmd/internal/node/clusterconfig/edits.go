@@ -17,13 +17,20 @@ import (
 // lastFileKey names the row of those settings as the file last had them.
 const lastFileKey = "last-eviction-settings"
 
-// loadLastFile reads that row. lastFile stays nil if there is none.
-func (t *Table) loadLastFile() error {
-	row, err := t.opt.Store.GetMeta(lastFileKey)
-	if err == nil {
-		t.lastFile, err = decode(row)
+// loadRow reads a row with lines of the file. It returns nil if there is none.
+func (t *Table) loadRow(key string) (maxdata.Parameters, error) {
+	row, err := t.opt.Store.GetMeta(key)
+	if err != nil {
+		return nil, err
 	}
-	return err
+	return decode(row)
+}
+
+func (t *Table) saveRow(key string, lines maxdata.Parameters) error {
+	b := t.opt.Store.NewBatch()
+	b.MarkFreesSpace() // a few bytes, which a full disk must not refuse
+	b.SetMeta(key, encode(lines))
+	return t.opt.Store.Write(b)
 }
 
 // applyEdits gives the cluster the settings for eviction that have changed in the file. Until the
@@ -47,10 +54,7 @@ func (t *Table) applyEdits(ctx context.Context) error {
 			return err
 		}
 	}
-	b := t.opt.Store.NewBatch()
-	b.MarkFreesSpace() // a few bytes, which a full disk must not refuse
-	b.SetMeta(lastFileKey, encode(row))
-	if err := t.opt.Store.Write(b); err != nil {
+	if err := t.saveRow(lastFileKey, row); err != nil {
 		return err
 	}
 	t.lastFile = row

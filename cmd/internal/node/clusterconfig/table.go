@@ -46,6 +46,14 @@ type Options struct {
 	LoginsAreConfirmed func() bool
 
 	Strict *strict.Keys // gets the cluster's strict-prefixes
+	Gate   command.Gate
+	// CheckHomes returns an error if several sites may write some database.
+	CheckHomes func() error
+	// AwaitMembers is [Barrier.Await].
+	AwaitMembers func(context.Context) error
+	// OnStrictRefusal is told again and again whether the cluster refuses the file's strict-prefixes.
+	OnStrictRefusal func(isRefused bool)
+
 	Store  *storage.Store
 	Mesh   *mesh.Mesh
 	Logger *slog.Logger
@@ -57,10 +65,12 @@ type Table struct {
 	Register *register.Register
 
 	opt     Options
-	redis70 atomic.Bool // see AnnouncesRedis70
+	redis70 atomic.Bool   // see AnnouncesRedis70
+	learnt  chan struct{} // see Learnt; it is closed under mu
 
 	hasOldDirectory bool               // at the start: see maxmemory.go
 	lastFile        maxdata.Parameters // see edits.go; only the start and Run use it
+	strictLine      strictLine
 
 	mu       sync.Mutex
 	file     maxdata.Parameters // of this node's file and flags
@@ -75,14 +85,17 @@ type Table struct {
 
 // Open loads the settings that this node last knew.
 func Open(o Options) (t *Table, err error) {
-	t = &Table{opt: o}
+	t = &Table{opt: o, learnt: make(chan struct{})}
 	t.Register, err = register.Open(register.Options{
 		Name: "bound", Kind: peer.KindBoundSettings, Joining: o.Joining,
 		OnChange: t.refresh, Replacement: func() []byte { return encode(maxdata.Parameters{}) },
 		Store: o.Store, Mesh: o.Mesh, Logger: o.Logger,
 	})
 	if err == nil {
-		err = t.loadLastFile()
+		t.lastFile, err = t.loadRow(lastFileKey)
+	}
+	if err == nil {
+		t.strictLine.last, err = t.loadRow(lastStrictLineKey)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the cluster's settings in the data directory: %w", err)
@@ -101,6 +114,9 @@ func decode(data []byte) (p maxdata.Parameters, err error) {
 	}
 	if err == nil {
 		_, err = p.Settings()
+	}
+	if err == nil {
+		_, err = strict.Parse(p[strict.ParameterName])
 	}
 	return p, err
 }
@@ -159,6 +175,7 @@ func (t *Table) refresh() {
 	defer t.mu.Unlock()
 	v := t.Register.Copy()
 	t.refreshRedisVersion(v.Data)
+	t.refreshStrictPrefixes(v)
 	if !v.Uninformed && v.Revision != t.revision {
 		if cluster, err := decode(v.Data); err != nil {
 			t.opt.Logger.Error("cannot read the cluster's max-data: keeping the previous settings", "err", err)
@@ -167,7 +184,6 @@ func (t *Table) refresh() {
 			t.cluster, t.revision = cluster, v.Revision
 		}
 	}
-	t.refreshStrictPrefixes()
 	all := merge(t.file, t.cluster, t.own)
 	if !hasBound(t.cluster) {
 		delete(all, maxdata.MaxDataName)
@@ -207,9 +223,10 @@ func isFixedByBound(cluster maxdata.Parameters, name string) bool {
 	return hasBound(cluster) && !slices.Contains(admin.NodeDefaultNames, name)
 }
 
-// withoutNodeDefaults returns the parameters of a file that become the cluster's with its first max-data.
-func withoutNodeDefaults(file maxdata.Parameters) maxdata.Parameters {
+// selectSeed returns the parameters of a file that become the cluster's with its first max-data.
+func selectSeed(file maxdata.Parameters) maxdata.Parameters {
 	file = maps.Clone(file)
+	delete(file, strict.ParameterName) // see strict_line.go
 	maps.DeleteFunc(file, func(name, _ string) bool { return slices.Contains(admin.NodeDefaultNames, name) })
 	return file
 }
@@ -222,13 +239,18 @@ func (t *Table) Set(ctx context.Context, changes maxdata.Parameters) error {
 	}
 	file, _, own := t.layers()
 	err := t.changeRegister(ctx, func(cluster maxdata.Parameters) (maxdata.Parameters, error) {
+		if err := t.checkStrictChange(changes); err != nil {
+			return nil, err
+		}
 		t.forgetOwn(changes) // now, so that no proposal of an older value can follow this change
 		if hasBound(changes) && !hasBound(cluster) {
-			return merge(maxdata.Defaults().Parameters(), withoutNodeDefaults(file), cluster, own, changes), nil
+			return merge(maxdata.Defaults().Parameters(), selectSeed(file), cluster, own, changes), nil
 		}
 		return merge(cluster, changes), nil
 	})
-	if err == nil {
+	if _, set := changes[strict.ParameterName]; err == nil && set {
+		return t.opt.AwaitMembers(ctx)
+	} else if err == nil {
 		return nil
 	}
 	if _, ok := t.SetLocally(changes); !ok {
@@ -255,7 +277,7 @@ func (t *Table) SetLocally(changes maxdata.Parameters) (revert func(), ok bool) 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	needsCluster := func(name string) bool {
-		return !maxdata.IsKnownToRedis(name) || name == admin.RedisVersionName || name == strict.ParameterName || isFixedByBound(t.cluster, name)
+		return !admin.IsKnownToRedis(name) || name == admin.RedisVersionName || isFixedByBound(t.cluster, name)
 	}
 	if slices.ContainsFunc(slices.Collect(maps.Keys(changes)), needsCluster) {
 		return nil, false
@@ -309,13 +331,16 @@ func (t *Table) changeRegister(ctx context.Context, change func(maxdata.Paramete
 // explain turns an error of the register into a reply.
 func explain(err error) error {
 	var inDoubt *register.InDoubtError
+	var refusal command.Fault
 	switch {
 	case err == nil:
 		return nil
 	case errors.As(err, &inDoubt):
 		return command.Fault(fmt.Sprintf("UNCERTAIN the change to the cluster's settings may yet take effect: %v. Repeat it to be sure", err))
+	case errors.As(err, &refusal):
+		return refusal
 	case errors.Is(err, register.ErrNotMember):
-		return command.Fault(fmt.Sprintf("ERR maxmemory, max-data, evict-databases and announce-redis-version belong to the cluster, and %v", err))
+		return command.Fault(fmt.Sprintf("ERR maxmemory, max-data, evict-databases, strict-prefixes and announce-redis-version belong to the cluster, and %v", err))
 	}
 	return command.Fault(fmt.Sprintf("NOQUORUM the cluster's settings were not changed: %v", err))
 }
@@ -339,7 +364,7 @@ func (t *Table) seed(ctx context.Context) error {
 		if t.opt.OnlyMaxmemory && t.hasIgnoredMaxmemory(cluster) {
 			return nil, ErrChooseBound
 		}
-		return merge(maxdata.Defaults().Parameters(), cluster, withoutNodeDefaults(file), own, selectRedisVersion(cluster)), nil
+		return merge(maxdata.Defaults().Parameters(), cluster, selectSeed(file), own, selectRedisVersion(cluster)), nil
 	})
 	if errors.Is(err, errSeeded) {
 		return nil
@@ -395,6 +420,7 @@ func (t *Table) propose(ctx context.Context) error {
 func (t *Table) Run(ctx context.Context) error {
 	var refusal, differences string // the last ones that were logged
 	for {
+		t.followStrictLine(ctx)
 		if err := t.seed(ctx); errors.Is(err, ErrChooseBound) {
 			return err
 		} else if err != nil && ctx.Err() == nil && err.Error() != refusal {

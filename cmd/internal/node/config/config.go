@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/coordinator/plan"
+	"github.com/dynaring/dynaring/coordinator/strict"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/acl/userfile"
@@ -143,6 +144,8 @@ type Config struct {
 	RedisConfig []admin.Parameter
 	// The flags that seed the cluster's bound on data, as CONFIG SET takes them; "": not given.
 	MaxData, MaxMemory, MaxMemoryPolicy, EvictDatabases string
+	// StrictPrefixes seeds the cluster's setting likewise.
+	StrictPrefixes string
 	// NoDebug refuses DEBUG to local clients too.
 	NoDebug bool
 
@@ -476,6 +479,7 @@ func (c Config) givenLines() []admin.Parameter {
 	flags := []admin.Parameter{
 		{Name: maxdata.PolicyName, Value: c.MaxMemoryPolicy},
 		{Name: maxdata.DatabasesName, Value: c.EvictDatabases},
+		{Name: strict.ParameterName, Value: c.StrictPrefixes},
 		{Name: admin.MaxmemoryName, Value: c.MaxMemory},
 		{Name: maxdata.MaxDataName, Value: c.MaxData},
 	}

@@ -109,7 +109,9 @@ type Checker struct {
 	// Draining reports whether the node has left the cluster and only waits for its clients.
 	Draining func() bool
 	Users    func() (*acl.Users, login.State)
-	Join     []string // the addresses of --join
+	// HasSettings reports whether the node has learnt the cluster's settings.
+	HasSettings func() bool
+	Join        []string // the addresses of --join
 	// FoundsItself: the node has --first-nodes, which are started together.
 	FoundsItself bool
 	Dial         func(ctx context.Context, addr string) (net.Conn, error)
@@ -152,6 +154,8 @@ func (h *Checker) Condition() Condition {
 		return not(conditionSecret, fmt.Sprintf("%s has another --cluster-secret than %s, or none: start it again with theirs", h.Mesh.Self, strings.Join(otherSecret, ", ")))
 	case users == login.Loading:
 		return not(conditionLoading, "the node has yet to learn the cluster's users from the other members")
+	case !h.HasSettings():
+		return not(conditionLoading, "the node has yet to learn the cluster's settings from the other members")
 	case err != nil:
 		c.lacksSpace = lacksSpace
 		return not(conditionFull, err.Error())

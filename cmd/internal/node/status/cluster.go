@@ -39,6 +39,7 @@ func (r *Reporter) Cluster(ctx context.Context, user *acl.User) (any, error) {
 		Stalls: stallsOf(everyone), Newcomers: newcomersOf(everyone), BlockedUDP: blockedUDP(everyone), NoPassword: lackingPassword(everyone),
 		Siblings: siblingsOf(everyone, user), Upgrade: upgrade.DescribeProgress(v, r.Mesh.Self), CutLinks: cutLinks(found),
 		MissingSafeguards: missingSafeguards(found, everyone), OldDumps: oldDumps(everyone), BlackHoles: blackHoles(everyone),
+		StrictPrefixes: r.Strict.Prefixes().String(),
 	}
 	if cfg.Placement != ring.PlacementEqual {
 		s.Tokens = cfg.Tokens

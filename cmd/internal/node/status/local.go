@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/eviction/usage"
+	"github.com/dynaring/dynaring/coordinator/strict"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/acl/userfile"
@@ -48,6 +49,7 @@ type Reporter struct {
 	Server      *dispatch.Server        // nil: there is none yet
 	Backups     *backup.Scheduler
 	Bound       *usage.Meter
+	Strict      *strict.Keys
 	Now         func() time.Time
 	R, W        int // this node's quorums
 	AddrMode    func() string
@@ -89,6 +91,7 @@ func (r *Reporter) Local() Record {
 		return s
 	}
 	s.UsersVersion, s.UsersUnsettled = r.Users.Version(), !r.Users.Register.Settled() || r.UserFile.IsUnsettled()
+	s.StrictPrefixes = r.Strict.Prefixes().String()
 	s.UsersStale = s.UsersVersion > 0 && !r.Users.Register.Copy().Surveyed
 	if r.Logins != nil && r.Logins.Refresh().State.Learnt() {
 		_, admitted := r.Logins.Anonymous()

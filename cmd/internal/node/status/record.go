@@ -89,6 +89,9 @@ type Record struct {
 	Data, MaxData int64  `json:",omitempty"`
 	Bound         string `json:",omitempty"`
 
+	// StrictPrefixes are those in force.
+	StrictPrefixes string `json:",omitempty"`
+
 	// AddrMode and Databases are settings that have to be the same on all members.
 	AddrMode  string `json:",omitempty"`
 	Databases int    `json:",omitempty"`

@@ -93,6 +93,9 @@ func disagreements(name string, s *Record, other string, o Record) (out []string
 	if s.UsersVersion != o.UsersVersion {
 		out = append(out, name+" knows another version of the users than "+other)
 	}
+	if s.StrictPrefixes != o.StrictPrefixes {
+		out = append(out, name+" knows other strict-prefixes than "+other)
+	}
 	return out
 }
 

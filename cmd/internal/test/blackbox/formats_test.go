@@ -11,7 +11,7 @@ import (
 )
 
 // newestFormat is the format that this program writes.
-const newestFormat = 9
+const newestFormat = 10
 
 // storedNodes are the stored directories of clusters with one member, n1.
 var storedNodes = []storedDirectory{

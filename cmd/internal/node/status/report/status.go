@@ -20,7 +20,8 @@ type Status struct {
 	Partitions     int      `reply:"partitions"`
 	Tokens         int      `reply:"tokens,omitzero"`   // of a node of weight 1, if the placement has any
 	Eviction       string   `reply:"eviction,omitzero"` // if there is a max-data
-	Protocol       int      `reply:"protocol"`          // the highest that all members speak
+	StrictPrefixes string   `reply:"strict-prefixes,omitzero"`
+	Protocol       int      `reply:"protocol"` // the highest that all members speak
 	VersionsRead   string   `reply:"versions-read"`
 	Incompatible   []string `reply:"apart"` // messages about members that cannot work together
 	Members        []Member `reply:"members"`

@@ -22,6 +22,8 @@ const (
 	QuorumOfOne     Task = "quorum-of-one"
 	NoReplicaPort   Task = "no-replica-port"
 	NoReplicas      Task = "no-replicas"
+
+	RefusedStrictPrefixes Task = "refused-strict-prefixes"
 )
 
 // addTasks adds the members' tasks. Members with the same task are one finding.
@@ -43,6 +45,9 @@ func (s Status) addTasks(out *Findings) {
 		case IgnoredPassword:
 			out.do("--requirepass at %s is not the cluster's password", at).
 				advise("it is ignored, because it may be an old one, or a file of users overrules it. Give those nodes the present password, or none")
+		case RefusedStrictPrefixes:
+			out.do("--strict-prefixes at %s has no effect", at).
+				advise("those keys are not strict, and the log says why. Finish the upgrade, or give every database a home")
 		case SecondSecret:
 			out.do("--cluster-secret-also has been set for a day at %s", at).advise("two secrets are valid. Finish the rotation, and remove it")
 		case TLSTransition:
