@@ -74,6 +74,7 @@ persistentVolumeClaimRetentionPolicy:
 #   durability: interval
 #   max-data: 8gb  # a changed value counts, unless CONFIG SET has replaced the previous one
 #   maxmemory-policy: allkeys-lru
+#   strict-prefixes: "stock: lock:"  # one string; a changed value counts as that of max-data does
 #   redis-config: ["notify-keyspace-events Ex"]
 config: {}
 

@@ -215,6 +215,21 @@ func TestCompatibleWith(t *testing.T) {
 	}
 }
 
+// A list would repeat the flag, and only its last prefix would count.
+func TestStrictPrefixesAreOneString(t *testing.T) {
+	t.Parallel()
+	args := render(t, `--set-json=config.strict-prefixes="stock: {orders}"`).nodeContainer().Args
+	if !slices.Contains(args, "--strict-prefixes=stock: {orders}") {
+		t.Errorf("the flags are %q", args)
+	}
+	for _, value := range []string{`["stock:","lock:"]`, `"stock:*"`, `"stock:,lock:"`} {
+		output, err := runHelm(t, "template", chartDir, "--set-json=config.strict-prefixes="+value)
+		if err == nil || !strings.Contains(output, "strict-prefixes") {
+			t.Errorf("with %s: %v, %.200q", value, err, output)
+		}
+	}
+}
+
 func TestMemoryFollowsTheCache(t *testing.T) {
 	t.Parallel()
 	for values, want := range map[string]string{
