@@ -189,7 +189,7 @@ var testOnly = []string{
 var testSupport = []string{"cmd/internal/node/nodetest", "cmd/internal/test/sim", "cmd/internal/tools/testreport", "resp/fidelity", "storage/testenv"}
 
 // topLevel are the folders of the repository.
-var topLevel = []string{"antientropy", "cmd", "coordinator", "docs", "packaging", "replica", "resp", "ring", "storage", "testdata"}
+var topLevel = []string{"antientropy", "cmd", "coordinator", "docs", "packaging", "replica", "resp", "ring", "siblings", "storage", "testdata"}
 
 type pkg struct {
 	Dir          string
@@ -235,12 +235,12 @@ func list(t *testing.T) (root string, pkgs []pkg) {
 	}
 }
 
-// listWithTools also returns the benchmarks and the builder of releases. They are modules of their
-// own, which the server cannot import, and have no layer.
+// listWithTools also returns the benchmarks, the builder of releases and the client package. They are
+// modules of their own, which the server cannot import, and have no layer.
 func listWithTools(t *testing.T) []pkg {
 	t.Helper()
 	root, pkgs := list(t)
-	for _, name := range slices.Concat(repositoryFolders(t, "cmd/internal/tools/bench"), repositoryFolders(t, "cmd/internal/tools/dist")) {
+	for _, name := range slices.Concat(repositoryFolders(t, "cmd/internal/tools/bench"), repositoryFolders(t, "cmd/internal/tools/dist"), repositoryFolders(t, "siblings")) {
 		tool, err := build.ImportDir(filepath.Join(root, name), 0)
 		if err != nil {
 			t.Fatal(err)

@@ -60,3 +60,18 @@ func TestModuleCanBeInstalled(t *testing.T) {
 		t.Error("go install refuses a go.mod with replace or exclude")
 	}
 }
+
+// The users of the client package get go-redis, and nothing of the server.
+func TestClientModuleNeedsOnlyGoRedis(t *testing.T) {
+	t.Parallel()
+	mod, err := modfile.Parse("go.mod", []byte(readFile(t, repository+"/siblings/go.mod")), nil)
+	must(t, err)
+	for _, required := range mod.Require {
+		if !required.Indirect && required.Mod.Path != "github.com/redis/go-redis/v9" {
+			t.Errorf("siblings/go.mod requires %s", required.Mod.Path)
+		}
+	}
+	if len(mod.Replace)+len(mod.Exclude) > 0 {
+		t.Error("replace and exclude would not hold for the users of siblings/go.mod")
+	}
+}

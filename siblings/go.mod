@@ -1,0 +1,12 @@
+module github.com/dynaring/dynaring/siblings
+
+go 1.27.0
+
+require github.com/redis/go-redis/v9 v9.24.1
+
+require (
+	github.com/cespare/xxhash/v2 v2.3.0 // indirect
+	github.com/zeebo/xxh3 v1.2.1 // indirect
+	go.uber.org/atomic v1.12.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
+)
