@@ -18,8 +18,8 @@ SIM := ./cmd/internal/test/sim
 BLACKBOX := ./cmd/internal/test/blackbox
 BENCH := cmd/internal/tools/bench
 DIST := cmd/internal/tools/dist
-# These are modules of their own, so that the server does not depend on their libraries.
-MODULES := $(patsubst %/go.mod,%,$(wildcard cmd/internal/*/*/go.mod))
+# These are modules of their own, so that the server does not depend on their libraries, nor the users of siblings on the server.
+MODULES := siblings $(patsubst %/go.mod,%,$(wildcard cmd/internal/*/*/go.mod))
 
 # Property tests use a fixed seed, so that no change fails on a bug that an earlier change
 # brought in. `make laws` and `make soak` try new seeds.
@@ -138,11 +138,12 @@ lint: ## gofmt, go vet and staticcheck
 	go vet -tags pebblegozstd,knobs ./cmd/internal/cli/serve
 
 CLIENTS := testdata/clients
-lint-clients: ## javac's warnings, ruff, mypy and shellcheck, for the drivers of make clients and the lab: needs make deps
+TYPED_PYTHON := $(CLIENTS)/py/libraries.py siblings/examples/cart.py
+lint-clients: ## javac's warnings, ruff, mypy and shellcheck, for the drivers of make clients, the cart and the lab: needs make deps
 	shellcheck $(DIST)/lab/lab.sh
 	javac -Xlint:all -Werror -proc:none -cp 'bin/clients/java/*' -d bin/clients/classes $(CLIENTS)/java/*/*.java $(CLIENTS)/examples/*.java
-	for check in check 'format --diff'; do bin/clients/py/bin/ruff $$check --no-cache $(CLIENTS)/py/libraries.py; done
-	bin/clients/py/bin/mypy --strict --allow-untyped-calls --cache-dir bin/clients/mypy $(CLIENTS)/py/libraries.py
+	for check in check 'format --diff'; do bin/clients/py/bin/ruff $$check --no-cache $(TYPED_PYTHON); done
+	bin/clients/py/bin/mypy --strict --allow-untyped-calls --cache-dir bin/clients/mypy $(TYPED_PYTHON)
 
 # Vet compiles all dependencies. Those for macOS never run, so they are not optimized.
 lint-darwin: ## go vet for macOS
