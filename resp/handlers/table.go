@@ -394,7 +394,7 @@ func keyspaceCommands() []dispatch.Command {
 			Spec: spec.Spec{
 				Name: "scan", Group: "generic", Since: "2.8.0", Arity: -2, Flags: "readonly",
 				Tips:    "nondeterministic_output request_policy:special",
-				Syntax:  "cursor:int [MATCH pattern:pattern] [COUNT count:int] [TYPE type]@6.0.0",
+				Syntax:  "cursor:int [MATCH pattern:pattern] [COUNT count:int] [TYPE type]@6.0.0 [SIBLINGS min:int]@" + spec.Own,
 				Summary: "Page through the keys of the cluster", Cost: spec.PerItem,
 			},
 			Run: newCursors().scan,

@@ -73,7 +73,7 @@ func mergeUncommitted(c *dispatch.Caller, page *keyspace.KeyPage, at keyspace.Po
 	var now keyspace.KeyPage
 	stored := 0 // how many keys of the page are dealt with
 	keep := func(until int) {
-		now.Keys, now.Kinds = append(now.Keys, page.Keys[stored:until]...), append(now.Kinds, page.Kinds[stored:until]...)
+		now.Keys, now.Shapes = append(now.Keys, page.Keys[stored:until]...), append(now.Shapes, page.Shapes[stored:until]...)
 		stored = until
 	}
 	for i, k := range written {
@@ -82,12 +82,28 @@ func mergeUncommitted(c *dispatch.Caller, page *keyspace.KeyPage, at keyspace.Po
 			stored++
 		}
 		if kind, exists := version.KindNamed(string(types[i].Bytes())); exists {
-			now.Keys, now.Kinds = append(now.Keys, k), append(now.Kinds, kind)
+			now.Keys, now.Shapes = append(now.Keys, k), append(now.Shapes, keyspace.Shape{Kind: kind, Siblings: uncounted})
 		}
 	}
 	keep(len(page.Keys))
-	page.Keys, page.Kinds = now.Keys, now.Kinds
+	page.Keys, page.Shapes = now.Keys, now.Shapes
 	return nil
+}
+
+// uncounted is the number of siblings of a key that the transaction has written. To count them loads their values, so it
+// waits until a SCAN asks.
+const uncounted = -1
+
+// countSiblings returns how many siblings a string has, given its shape in a page.
+func countSiblings(c *dispatch.Caller, k wire.Key, shape keyspace.Shape) (int, error) {
+	if shape.Siblings != uncounted {
+		return shape.Siblings, nil
+	}
+	replies, err := c.AskIn(onEach("dget", []wire.Key{k})...)
+	if err != nil {
+		return 0, err
+	}
+	return len(replies[0].List()[1].List()), nil
 }
 
 // isAfter reports whether a scan that starts at a position reaches a key.

@@ -41,7 +41,7 @@ type Spec struct {
 	ReplacedBy     string // what to use in place of a deprecated command
 }
 
-// Own is the Since of a command that Redis does not have.
+// Own is the Since of a command, or of an option, that Redis does not have.
 const Own = "0.1.0"
 
 // Info is a compiled [Spec]: what COMMAND INFO and COMMAND DOCS report. It never changes.

@@ -25,6 +25,29 @@ func TestSearchTriesTheLiteralName(t *testing.T) {
 	b.open("keys?db=2&match=user1", "There is no key of exactly this name in database 2")
 }
 
+func TestSearchFindsSiblings(t *testing.T) {
+	t.Parallel()
+	n := startCluster(t, 1, "")[0]
+	n.do("HSET", "user", "name", "ann")
+	for _, key := range []string{"cart:1", "cart:2", "cart:2", "cart:3", "cart:3", "cart:3"} {
+		n.do("DPUT", key, "milk")
+	}
+	n.do("DPUT", "cart:1", "expired", "PXAT", 1)
+	b := openBrowser(t, n)
+	b.open("keys", "4 keys")
+	b.tabTo("input[name=siblings]")
+	b.press("2")
+	b.submit()
+	b.waitFor("#found", "2 keys", "cart:2", "cart:3")
+	if got := b.properties("input[name=siblings]", "value"); !slices.Equal(got, []string{"2"}) {
+		t.Errorf("after the search, the form asks for %q siblings", got)
+	}
+	b.open("keys?siblings=3&match=cart:3", "1 key", "cart:3")
+	b.open("keys?siblings=2&match=cart:1", "There is no key of exactly this name with 2 or more siblings")
+	b.open("keys?siblings=1&match=user", "There is no key of exactly this name")
+	b.open("keys?siblings=4", "No key that you may read matches")
+}
+
 // selectedText returns what a user copies after selecting an element.
 func (b *tab) selectedText(selector string) string {
 	b.t.Helper()

@@ -118,7 +118,7 @@ and its row here links to that page. A multi-key command is atomic across hash s
 
 Commands marked ‡ come from Redis 8 or Valkey 9. So do these options: IFEQ and its relatives in SET, DIFF and its
 relatives in BITOP, IDMP in XADD, CLAIM in XREADGROUP, and KEEPREF, DELREF and ACKED in the commands on streams.
-Commands marked † are dynaring's own.
+Commands marked † are dynaring's own, and so is SIBLINGS in SCAN: see [Sibling commands](sibling-commands.md).
 
 COMMAND DOCS shows the summary and the arguments of every command, and each command with subcommands has HELP. This page is generated
 from the command table: do not edit it.

@@ -134,7 +134,9 @@ func TestNewerRowsLikeRedis(t *testing.T) {
 		return withoutProse(t, info.Append(nil, 2), nil)
 	}
 	for _, c := range n.RESP().Commands() {
-		hasRow := func(table commandTable) bool { return table.hasCommand(c.Info) && table.missingTokens(c.Info) == nil }
+		ofRedis := *c.Info
+		ofRedis.Arguments = slices.DeleteFunc(slices.Clone(c.Arguments), func(a spec.Argument) bool { return a.Since == spec.Own })
+		hasRow := func(table commandTable) bool { return table.hasCommand(c.Info) && table.missingTokens(&ofRedis) == nil }
 		if c.Since == spec.Own || c.HasSubcommands || hasRow(tables[0]) {
 			continue
 		}

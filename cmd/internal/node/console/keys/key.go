@@ -52,6 +52,19 @@ type replica struct {
 // IsOwner reports whether reads and writes count on the node.
 func (r replica) IsOwner() bool { return r.Role == "owner" }
 
+// liveSiblings returns how many values DGET shows of a string; 0 for any other type.
+func (p *keyPage) liveSiblings() (n int) {
+	if p.Type != typeString {
+		return 0
+	}
+	for _, v := range p.Versions {
+		if v.Type == typeString && v.State != "superseded" {
+			n++
+		}
+	}
+	return max(n, 1) // increments may have outlived all versions
+}
+
 // ownersByCopy returns the names of the owners by the state of their copies, and how many owners there are.
 func (p *keyPage) ownersByCopy() (byCopy map[string][]string, owners int) {
 	byCopy = map[string][]string{}

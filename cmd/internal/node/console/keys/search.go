@@ -32,6 +32,7 @@ var errScanReply = errors.New("the reply of SCAN is not a cursor and keys")
 type scan struct {
 	request      *frame.Request
 	pattern, typ string // "": any
+	siblings     int    // that a string must have at least; 0: any key
 	cursor       string // of the current batch; afterwards where to go on, or "0" at the end
 }
 
@@ -63,6 +64,9 @@ func (s *scan) fetchBatch(count int) (next string, keys []string, err error) {
 	if s.typ != "" {
 		args = append(args, "TYPE", s.typ)
 	}
+	if s.siblings > 0 {
+		args = append(args, "SIBLINGS", strconv.Itoa(s.siblings))
+	}
 	reply, err := s.request.Do(args...)
 	if err != nil {
 		return "", nil, err
@@ -89,6 +93,7 @@ func mayRead(r *frame.Request, key string) bool {
 type searchPage struct {
 	Match, Type   string
 	Types         []string
+	Siblings      int // that a string must have at least; 0: any key
 	DB, Databases int
 
 	HasFailed bool // then the page has only its form
@@ -118,6 +123,12 @@ func loadSearch(r *frame.Request) (any, error) {
 	}
 	if p.Type != "" && !slices.Contains(p.Types, p.Type) {
 		return nil, frame.BadRequest("The type must be one of " + strings.Join(p.Types, ", ") + ".")
+	}
+	if text := r.Query.Get("siblings"); text != "" {
+		var err error
+		if p.Siblings, err = strconv.Atoi(text); err != nil || p.Siblings < 1 {
+			return nil, frame.BadRequest("The number of siblings must be 1 or more. Leave it empty to find all keys.")
+		}
 	}
 	if err := p.search(r); err != nil {
 		p.HasFailed = true
@@ -164,14 +175,16 @@ func (p *searchPage) findKey(r *frame.Request, key string) error {
 	case typeNone:
 		p.Doubt = cmp.Or(p.Doubt, findDoubt(found))
 	case cmp.Or(p.Type, found.Type):
-		p.Found = append(p.Found, foundKey{linkToKey(r.DB, wholeString(key)), ring.Slot([]byte(key))})
+		if found.liveSiblings() >= p.Siblings {
+			p.Found = append(p.Found, foundKey{linkToKey(r.DB, wholeString(key)), ring.Slot([]byte(key))})
+		}
 	}
 	return nil
 }
 
 // findMatches scans from the request's cursor on. It leaves out the keys that the search's first page has looked up.
 func (p *searchPage) findMatches(r *frame.Request, glob string, lookedUp []string) error {
-	s := scan{request: r, pattern: glob, typ: p.Type, cursor: r.Query.Get("cursor")}
+	s := scan{request: r, pattern: glob, typ: p.Type, siblings: p.Siblings, cursor: r.Query.Get("cursor")}
 	if s.cursor != "" {
 		p.First = p.searchURL(p.Match, "")
 	}
@@ -199,6 +212,9 @@ func (p *searchPage) searchURL(match, cursor string) string {
 	query := url.Values{"match": {match}}
 	if p.Type != "" {
 		query.Set("type", p.Type)
+	}
+	if p.Siblings > 0 {
+		query.Set("siblings", strconv.Itoa(p.Siblings))
 	}
 	if cursor != "" {
 		query.Set("cursor", cursor)
