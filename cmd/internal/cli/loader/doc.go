@@ -6,7 +6,7 @@
 // writes exceed a memory budget.
 //
 // Every write is idempotent. After a lost connection, NOQUORUM or UNCERTAIN, a writer repeats it,
-// if need be at another member.
+// if need be at another member. A merge first reads whether its write has arrived (merge.go).
 //
 // A large collection is first spooled, then built piece by piece under a temporary name in the
 // same hash slot, and renamed. A push is not idempotent, so if the outcome of one stays unknown,

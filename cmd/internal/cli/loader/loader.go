@@ -29,6 +29,7 @@ var ErrNoDatabase = errors.New("there is no database")
 type Options struct {
 	Replace   bool // overwrite keys and libraries that exist
 	KeepEqual bool // with Replace: compare first, as without it, and leave equal keys alone
+	Merge     bool // give a string that differs its values as further siblings; not with Replace, and only if TargetHoldsSiblings
 	DryRun    bool // count what would happen, and write nothing
 
 	// These apply to the records of an RDB file.
@@ -65,6 +66,7 @@ type Failure struct {
 type Counts struct {
 	Written  int64 // new, or overwritten without a comparison
 	Replaced int64 // differed, and was overwritten
+	Merged   int64 // differed, and got further siblings
 	Deleted  int64
 	Equal    int64
 	Expired  int64
@@ -73,7 +75,7 @@ type Counts struct {
 	Failed   int64 // for any other reason
 	Unsure   int64 // sent, and without an outcome when the loader stopped
 
-	SiblingsDropped int64 // keys of which a target without siblings has got the last of several concurrent writes, none by DPUT
+	SiblingsDropped int64 // keys of which a target without siblings, or a strict key, has got the last of several concurrent writes, none by DPUT
 	Libraries       int64 // loaded, or found equal
 	LibrariesFailed int64
 }
@@ -122,6 +124,9 @@ func (l *Loader) Counts() Counts { return l.tally.snapshot() }
 
 // TargetIsDynaring reports whether the target is a dynaring cluster.
 func (l *Loader) TargetIsDynaring() bool { return l.servers.dynaring }
+
+// TargetHoldsSiblings reports whether the target is a dynaring cluster that takes keys with all their siblings.
+func (l *Loader) TargetHoldsSiblings() bool { return l.servers.siblings }
 
 // Now returns the time by the target's clock, which decides whether a key has expired.
 func (l *Loader) Now() time.Time { return time.Now().Add(l.servers.clockOffset) }

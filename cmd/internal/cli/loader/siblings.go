@@ -18,7 +18,11 @@ import (
 // A key arrives with all its siblings, or is refused (invariant: no dropped sibling). As a rule they are in its
 // payload. This file has the other ways.
 
-var errNoSiblings = refusal{errors.New("it has siblings, which the target cannot hold: merge them with DGET and DPUT first")}
+var (
+	errNoSiblings = refusal{errors.New("it has siblings, which the target cannot hold: merge them with DGET and DPUT first")}
+	errStrictKey  = refusal{errors.New("it has siblings, and is strict in the target: merge them with DGET and DPUT first")}
+	errOnlyNewest = refusal{errors.New("it is strict in the target, which has got only the newest of its siblings")}
+)
 
 // HasDDump reports whether a dynaring server has DDUMP, which it refuses until all members are upgraded.
 func HasDDump(ctx context.Context, c Client) bool {
@@ -35,6 +39,26 @@ func DumpCommand(hasDDump bool) string {
 
 func isTooManySiblings(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "too many siblings")
+}
+
+// isStrict reports whether the target has refused to give a key siblings, because the key is strict.
+func isStrict(err error) bool {
+	return err != nil && isReplyOf(err, []string{"ERR this key is strict"})
+}
+
+// dropSiblingsOfStrictKey treats a strict key as a target without siblings: it gets what plain reads see, unless that drops a value of DPUT.
+func (wr *writer) dropSiblingsOfStrictKey(w *write) error {
+	v, err := rdb.Parse(w.Payload, proto.MaxBulk)
+	switch {
+	case err != nil:
+		return refusal{err}
+	case v.NeedsMerge():
+		return errStrictKey
+	case v.HasSiblings():
+		wr.tally.countDroppedSiblings()
+	}
+	w.Payload = rdb.Append(nil, v.WithoutSiblings())
+	return nil
 }
 
 // doWithoutSiblings adapts a write to a target that has no DDUMP, or returns why it cannot be written there.
@@ -104,10 +128,27 @@ func (wr *writer) storeSiblings(ctx context.Context, w *write) error {
 			return err
 		}
 	}
-	if err = wr.putVersions(ctx, w.Name, versions); isTooManySiblings(err) { // the key must not stay with only the oldest
+	switch err = wr.putVersions(ctx, w.Name, versions); { // the key must not stay with only the oldest
+	case isTooManySiblings(err):
 		return cmp.Or(wr.link.conn.Del(ctx, string(w.Name)).Err(), err)
+	case isStrict(err):
+		return wr.storeNewest(ctx, w.Name, versions)
 	}
 	return err
+}
+
+// storeNewest gives a strict key the sibling that GET returns. It is too late to refuse the key: the transaction may have deleted its value.
+func (wr *writer) storeNewest(ctx context.Context, name []byte, versions version.Carried) error {
+	newest := versions.Newest()
+	payload := rdb.Append(nil, rdb.Value{String: newest.Value})
+	if err := wr.link.conn.Do(ctx, "restore", name, newest.Expiry, payload, "absttl", "replace").Err(); err != nil {
+		return err
+	}
+	if versions.NeedsMerge() {
+		return errOnlyNewest
+	}
+	wr.tally.countDroppedSiblings()
+	return nil
 }
 
 // putVersions replaces a key in one transaction. A DPUT without a context replaces nothing, and

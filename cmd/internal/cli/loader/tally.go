@@ -13,6 +13,7 @@ type outcome int
 const (
 	written outcome = iota
 	replaced
+	merged
 	deleted
 	equal
 	expired
@@ -40,7 +41,7 @@ func (t *tally) countKey(o outcome) {
 	defer t.mu.Unlock()
 	c := &t.counts
 	*[...]*int64{
-		written: &c.Written, replaced: &c.Replaced, deleted: &c.Deleted,
+		written: &c.Written, replaced: &c.Replaced, merged: &c.Merged, deleted: &c.Deleted,
 		equal: &c.Equal, expired: &c.Expired, filtered: &c.Filtered, unsure: &c.Unsure,
 	}[o]++
 	if t.opts.OnKeys != nil {

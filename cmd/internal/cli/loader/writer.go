@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/storage/rdb"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // Limits of one pipeline. The more keys it has, the closer their slots are, and the cheaper for a
@@ -30,8 +31,10 @@ const (
 	stepCompare               // DUMP or DDUMP, and PEXPIRETIME
 	stepOverwrite             // RESTORE REPLACE
 	stepDelete
-	stepSiblings // not pipelined: see siblings.go
-	stepLarge    // not pipelined: see large.go
+	stepReadSiblings // DGET and PEXPIRETIME: see merge.go
+	stepAddSibling   // DPUT
+	stepSiblings     // not pipelined: see siblings.go
+	stepLarge        // not pipelined: see large.go
 	stepDone
 )
 
@@ -58,11 +61,21 @@ type write struct {
 	differs bool     // a comparison has found another value in the target
 	unsure  bool     // an attempt has failed, but may have taken effect
 
+	lacking   version.Carried // of a merge: the values that the target may lack, oldest first
+	hasMerged bool            // one of them has been sent
+
 	barrier chan<- struct{} // if set, this is no write: signal when all before it are done
 }
 
-// stores reports whether the next step is a RESTORE.
-func (w *write) stores() bool { return w.step == stepCreate || w.step == stepOverwrite }
+// noteDoubt records that a step has failed, but may have taken effect.
+func (w *write) noteDoubt() {
+	switch w.step {
+	case stepCreate, stepOverwrite:
+		w.unsure = true
+	case stepAddSibling:
+		w.unsure, w.step = true, stepReadSiblings
+	}
+}
 
 func (w *write) size() int64 {
 	const overhead = 512 // of this entry and its commands in the client library
@@ -232,17 +245,20 @@ func (wr *writer) sendSteps(ctx context.Context, writes []*write) (worst error) 
 	replies, err := pipe.Exec(ctx)
 	if err != nil && (!isReply(err) || !slices.ContainsFunc(replies, hasFailed)) { // the connection or the login
 		for _, w := range writes {
-			w.unsure = w.unsure || w.stores()
+			w.noteDoubt()
 		}
 		return err
 	}
 	for _, w := range writes {
-		if w.step == stepCompare {
-			err = wr.afterComparison(w, replies[0].(*redis.StringCmd), replies[1].(*redis.IntCmd))
-			replies = replies[2:]
-		} else {
-			err = wr.afterWrite(w, replies[0].Err())
-			replies = replies[1:]
+		switch w.step {
+		case stepCompare:
+			err, replies = wr.afterComparison(w, replies[0].(*redis.StringCmd), replies[1].(*redis.IntCmd)), replies[2:]
+		case stepReadSiblings:
+			err, replies = wr.afterReadingSiblings(w, replies[0].(*redis.SliceCmd), replies[1].(*redis.IntCmd)), replies[2:]
+		case stepAddSibling:
+			err, replies = wr.afterAddingSibling(w, replies[0].Err()), replies[1:]
+		default:
+			err, replies = wr.afterWrite(w, replies[0].Err()), replies[1:]
 		}
 		switch {
 		case err == nil:
@@ -270,6 +286,11 @@ func (wr *writer) queueStep(ctx context.Context, pipe redis.Pipeliner, w *write)
 		_ = pipe.Process(ctx, redis.NewIntCmd(ctx, "pexpiretime", w.Name))
 	case stepDelete:
 		_ = pipe.Process(ctx, redis.NewIntCmd(ctx, "del", w.Name))
+	case stepReadSiblings:
+		_ = pipe.Process(ctx, redis.NewSliceCmd(ctx, "dget", w.Name))
+		_ = pipe.Process(ctx, redis.NewIntCmd(ctx, "pexpiretime", w.Name))
+	case stepAddSibling:
+		queueSibling(ctx, pipe, w)
 	}
 }
 
@@ -281,10 +302,14 @@ func (wr *writer) afterWrite(w *write, err error) error {
 		wr.finishWritten(w)
 	case redis.HasErrorPrefix(err, "BUSYKEY"):
 		w.step = stepCompare
+	case isStrict(err) && rdb.HoldsSiblings(w.Payload):
+		return wr.dropSiblingsOfStrictKey(w)
 	case IsRefusal(err) && w.step != stepDelete:
 		return wr.recode(w, err)
+	case IsTransient(err):
+		w.noteDoubt()
+		return err
 	default:
-		w.unsure = w.unsure || w.stores() && IsTransient(err)
 		return err
 	}
 	return nil
@@ -311,6 +336,9 @@ func (wr *writer) recode(w *write, refused error) error {
 		}
 	}
 	if v.Kind == rdb.String && v.HasSiblings() && !isTooManySiblings(refused) { // each alone may be small enough
+		if wr.opts.Merge {
+			return w.beginMerge()
+		}
 		w.step = stepSiblings
 		return nil
 	}
@@ -342,6 +370,8 @@ func (wr *writer) afterComparison(w *write, dump *redis.StringCmd, expiry *redis
 	case max(expiry.Val(), 0) == w.Expiry && equalPayloads(payload, w.Payload, wr.comparisonHorizon(0)):
 		wr.finishEqual(w)
 		return nil
+	case wr.opts.Merge:
+		return w.beginMerge()
 	case !wr.opts.Replace:
 		return refusal{ErrExists}
 	}

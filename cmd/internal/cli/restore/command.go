@@ -28,6 +28,7 @@ const help = `The cluster may have any size, and keeps serving. SOURCE is one of
 
   dynaring restore dump.rdb -a 127.0.0.1:7001
   dynaring restore backups/ -a 127.0.0.1:7001 --match 'user:*' --dry-run
+  dynaring restore backups/FILE -a 127.0.0.1:7001 --match 'cart:*' --merge
 
 Keys that are equal are skipped, so an interrupted restore can be run again.
 The exit code is 0 if everything selected is restored, 3 if that came from a
@@ -37,13 +38,16 @@ one, a second or more later, exits at once with 130.`
 var errNoSource = errors.New("name one file, folder, s3://BUCKET/PREFIX, or - for standard input: " +
 	"dynaring restore dump.rdb -a HOST:PORT")
 
+var errMergeAndReplace = errors.New("--merge keeps the values that the cluster has, and --replace overwrites them: choose one")
+
 // options are the values of the flags.
 type options struct {
 	node             connect.Flags
 	nodeIsNamed      bool // by -a, and not by its default
 	s3               destination.S3Options
 	filter           filter
-	replace, dryRun  bool
+	replace, merge   bool
+	dryRun           bool
 	functions, users bool
 	partial          bool
 }
@@ -57,12 +61,13 @@ func Command(out cli.Output) *ffcli.Command {
 	fs.Func("db", "`NUMBERS` only these databases, as in 0,2", o.filter.databases.Add)
 	fs.Func("match", "`PATTERN` only keys that match, as in KEYS (may be repeated)", o.filter.addPattern)
 	fs.BoolVar(&o.replace, "replace", false, "overwrite keys, functions and users that differ")
+	fs.BoolVar(&o.merge, "merge", false, "add the values of strings that differ as further siblings")
 	fs.BoolVar(&o.dryRun, "dry-run", false, "say what would happen, and write nothing")
 	fs.BoolVar(&o.functions, "functions", false, "restore functions in spite of --db or --match")
 	fs.BoolVar(&o.users, "users", false, "restore the users too, after the keys")
 	fs.BoolVar(&o.partial, "partial", false, "accept a partial backup, which may lack keys")
 	groups := []cli.FlagGroup{
-		{Title: "Restore", Flags: []string{"db", "match", "replace", "dry-run", "functions", "users", "partial"}},
+		{Title: "Restore", Flags: []string{"db", "match", "replace", "merge", "dry-run", "functions", "users", "partial"}},
 		connect.Group, {Title: "S3", Flags: destination.S3Flags},
 	}
 	return &ffcli.Command{
@@ -76,6 +81,8 @@ func Command(out cli.Output) *ffcli.Command {
 				return errNoSource
 			case len(args) > 1:
 				return fmt.Errorf("unexpected argument %q: %w", args[1], errNoSource)
+			case o.merge && o.replace:
+				return errMergeAndReplace
 			}
 			fs.Visit(func(f *flag.Flag) { o.nodeIsNamed = o.nodeIsNamed || f.Name == cli.AddrFlag })
 			return run(ctx, o, args[0], out.Stderr)

@@ -56,7 +56,7 @@ func run(ctx context.Context, o options, source string, stderr io.Writer) error 
 func newJob(o options, target connect.Target, source string, stderr io.Writer) *job {
 	return &job{
 		options: o, target: target, writable: map[int]bool{}, meter: progress.Start(stderr, "verifying", progress.Bytes),
-		report: report{source: source, dryRun: o.dryRun, hasFilter: o.filter.isSet()},
+		report: report{source: source, dryRun: o.dryRun, merges: o.merge, hasFilter: o.filter.isSet()},
 	}
 }
 
@@ -91,7 +91,7 @@ func (j *job) run(ctx context.Context, source string, stderr io.Writer) (err err
 
 func (j *job) openLoader(ctx context.Context) (err error) {
 	j.loader, err = loader.Open(ctx, j.target, loader.Options{
-		Replace: j.replace, KeepEqual: true, DryRun: j.dryRun,
+		Replace: j.replace, Merge: j.merge, KeepEqual: true, DryRun: j.dryRun,
 		Selects:       func(db int, key []byte) bool { return j.selects(ctx, db, key) },
 		SkipFunctions: j.skipsFunctions(),
 		OnUsers:       func(encoded []byte) { j.encodedUsers = append([]byte{}, encoded...) },
@@ -103,6 +103,9 @@ func (j *job) openLoader(ctx context.Context) (err error) {
 	})
 	if err == nil && !j.loader.TargetIsDynaring() && !j.nodeIsNamed {
 		return fmt.Errorf("the server at the default address %s is not dynaring: name the target with -a HOST:PORT", j.target)
+	}
+	if err == nil && j.merge && !j.loader.TargetHoldsSiblings() {
+		return fmt.Errorf("--merge needs a dynaring cluster, and the server at %s cannot hold siblings", j.target)
 	}
 	if err == nil && !j.dryRun {
 		if target, err := endpoint.Inspect(ctx, j.target); err == nil { // the user may lack INFO

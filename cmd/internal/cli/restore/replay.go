@@ -26,14 +26,14 @@ const (
 
 var (
 	errLogFlags = errors.New("an append-only log is replayed whole, into an empty cluster, and has no users: " +
-		"--db, --match, --replace and --users need an RDB file")
+		"--db, --match, --replace, --merge and --users need an RDB file")
 	errLogGrows = errors.New("a server is still writing to the log: stop it, restore a copy, or use dynaring copy --follow")
 	errNotWrite = errors.New("the cluster has no such write command")
 )
 
 // replayLog replays an append-only directory or file.
 func (j *job) replayLog(ctx context.Context, path string) error {
-	if j.filter.isSet() || j.replace || j.users {
+	if j.filter.isSet() || j.replace || j.merge || j.users {
 		return errLogFlags
 	}
 	j.report.isLog = true

@@ -17,6 +17,7 @@ type report struct {
 	loader.Counts
 	source string
 	dryRun bool
+	merges bool
 	begun  bool // the checks have passed, so something may have been written
 	isLog  bool
 	isCut  bool // the log ends within a command
@@ -65,9 +66,9 @@ func (r *report) isComplete() bool {
 
 // print writes the summary. err is what has ended the restore early, if anything.
 func (r *report) print(w io.Writer, took time.Duration, err error) {
-	restored, replaced, replayed := "restored", "replaced", "replayed"
+	restored, replaced, merged, replayed := "restored", "replaced", "merged", "replayed"
 	if r.dryRun {
-		restored, replaced, replayed = "to restore", "to replace", "to replay"
+		restored, replaced, merged, replayed = "to restore", "to replace", "to merge", "to replay"
 	}
 	written := progress.Count(r.Written, "key")
 	if r.isLog {
@@ -77,9 +78,14 @@ func (r *report) print(w io.Writer, took time.Duration, err error) {
 	if r.hasFilter {
 		filtered, whyFiltered = "not selected", ""
 	}
+	remedy := "--replace overwrites"
+	if r.merges {
+		remedy = "only strings are merged, and --replace overwrites"
+	}
 	rows := []string{
 		restored, joinParts(written, countIf(r.Libraries, "function library", ""), countIf(r.users, "user", "")),
 		replaced, countIf(r.Replaced, "key", ""),
+		merged, countIf(r.Merged, "key", ", as further siblings: SCAN with SIBLINGS 2 finds them"),
 		replayed, countIf(r.commands, "command", ""),
 		"perhaps restored", countIf(r.Unsure, "key", ", sent but not acknowledged"),
 		"equal", countIf(r.Equal, "key", ", skipped"),
@@ -87,7 +93,7 @@ func (r *report) print(w io.Writer, took time.Duration, err error) {
 		"expired", countIf(r.expiredInLog, "key", ", deleted after the replay"),
 		filtered, countIf(r.Filtered-r.readOnly, "key", whyFiltered),
 		"NOT restored", countIf(r.readOnly, "key", " that this site may not write: restore in the home, with --db "+strings.Join(r.readOnlyDatabases, ",")),
-		"NOT restored", countIf(r.Existing, "key", " with other contents in the cluster: --replace overwrites"),
+		"NOT restored", countIf(r.Existing, "key", " with other contents in the cluster: "+remedy),
 		"NOT restored", joinParts(countIf(r.Failed, "key", ""), countIf(r.LibrariesFailed, "function library", ""),
 			countIf(r.failedUsers, "user", ""), countIf(r.failedCommands, "command", "")),
 		"slots in doubt", r.lacks,
