@@ -82,6 +82,7 @@ func (b block) run(t *testing.T, c *cluster) string {
 	case "sh":
 		needClient(t, "redis-cli")
 		cmd = exec.Command("bash", "-c", terminal+code)
+		cmd.Dir = root
 	case "python":
 		cmd = exec.Command(needClient(t, "/usr/bin/python3", "-c", "import redis"), "-")
 		cmd.Stdin = strings.NewReader(code)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -79,4 +80,30 @@ func testCart(t *testing.T, program cart, customer string) {
 		{"supply milk 3", ""},
 		{"checkout ann o4 milk=1", "o4 is confirmed"},
 	}...)
+}
+
+// The guide's excerpts are those of the programs that are tested.
+func TestGuideQuotesTheCart(t *testing.T) {
+	t.Parallel()
+	read := func(pattern string) (text string) {
+		files, _ := filepath.Glob(filepath.Join(root, pattern))
+		for _, file := range files {
+			content, err := os.ReadFile(file)
+			must(t, err)
+			text += string(content)
+		}
+		return text
+	}
+	sources := map[string]string{"go": read("siblings/examples/cart/*.go"), "python": read("siblings/examples/cart.py")}
+	excerpts := regexp.MustCompile("(?s)```(go|python)\n(.*?)```").FindAllStringSubmatch(read("docs/guide/siblings.md"), -1)
+	if len(excerpts) == 0 {
+		t.Error("the guide has no excerpt")
+	}
+	for _, excerpt := range excerpts {
+		for paragraph := range strings.SplitSeq(excerpt[2], "\n\n") {
+			if !strings.Contains(sources[excerpt[1]], paragraph) {
+				t.Errorf("the program lacks:\n%s", paragraph)
+			}
+		}
+	}
 }
