@@ -34,7 +34,7 @@
 //
 //	replica.go, batch.go  the state that all parts share, and the batches that callers submit
 //	read*.go              the [Reader]: reads through the cache and the Bloom filters
-//	group*.go             the write set of one storage batch: its rows, operations, merges and commit
+//	group*.go             the write set of one storage batch: its rows, operations, merges, votes and commit
 //	highwater.go          keeps dots unique across deletes and restarts
 //	leaf_*.go             confirm a peer's read, and apply its write, by a Merkle leaf instead of the store
 //	lane*.go              the single writers, each with a queue of work, a loop and a syncer; lane_hold.go has their held groups
@@ -58,6 +58,7 @@
 //	scan                       range reads and key counts
 //	merkle                     the Merkle tree for anti-entropy, and the key counts
 //	cache                      the cell cache
+//	vote                       whether a write of a strict key gets this owner's vote
 //	hint, recent, changefeed   accounts of hints, the log of recent deltas, the change feed
 //	pin                        the keys whose tombstones must stay, as an old copy may exist
 //	escape                     the keys of which other nodes than their owners may have copies

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/merkle"
+	"github.com/dynaring/dynaring/replica/vote"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -32,11 +33,12 @@ type laneCounts struct {
 	groups, updates, applies, writes, refused atomic.Uint64
 }
 
-func newLane(r *Replica, w *merkle.Writer) *lane {
+func newLane(r *Replica, w *merkle.Writer, votes *vote.Log) *lane {
 	l := &lane{r: r, free: make(chan []work, softMaxCommits), turn: make(chan struct{}, 1)}
 	l.queue.init()
 	l.commits.init()
 	l.group, l.holding.byRow, l.parking.wanted = newGroup(r, w), map[uint64]*heldGroup{}, map[uint64]struct{}{}
+	l.group.votes = votes
 	return l
 }
 

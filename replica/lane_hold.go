@@ -24,6 +24,8 @@ type Hold struct {
 	Ended func(isStored bool)
 	// Records are stored together with the writes. Applied may set them.
 	Records []wire.CommitRecord
+	// NoVote is why the replica does not vote for the batch's strict writes, or nil. It is set before Ended is called.
+	NoVote error
 
 	group *heldGroup
 }
@@ -139,7 +141,9 @@ func (h *heldGroup) rows(yield func(uint64) bool) {
 func (l *lane) groupToHold() *group {
 	s := &l.holding
 	if len(s.spare) == 0 {
-		return new(newGroup(l.r, l.group.tree))
+		g := newGroup(l.r, l.group.tree)
+		g.votes = l.group.votes
+		return &g
 	}
 	g := s.spare[len(s.spare)-1]
 	s.spare = s.spare[:len(s.spare)-1]
@@ -179,6 +183,8 @@ func (l *lane) endHeld(h *heldGroup) {
 		err = ErrDropped
 	case h.isOutdated:
 		err = h.mergeAgain()
+	default:
+		g.logOwnVotes(h.works)
 	}
 	if err == nil {
 		h.addRecords()
@@ -201,10 +207,14 @@ func (h *heldGroup) mergeAgain() error {
 	g.publish(false)
 	g.reset()
 	g.begin()
-	for u := range updates(h.works) {
-		if own := *u; u.Delta.Cell() != nil { // a copy: the caller reads the outcome meanwhile
+	for i := range h.works {
+		for u := range updates(h.works[i : i+1]) {
+			if u.Delta.Cell() == nil {
+				continue
+			}
+			own := *u // a copy: the caller reads the outcome meanwhile
 			g.clientID = u.By
-			if err := g.mergeOwnWrite(&own, u.Delta); err != nil {
+			if err := g.mergeOwnAndVote(&own, &h.works[i].update.Hold.NoVote); err != nil {
 				return err
 			}
 		}

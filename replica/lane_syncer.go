@@ -83,7 +83,7 @@ func (q *commitQueue) complete(f pendingCommit) {
 // wrote nothing: what it has read may not be on disk yet.
 func (l *lane) awaitsSync(w *work) bool {
 	switch record, isRecord := w.task.(*CommitRecordBatch); {
-	case l.r.durability == storage.Always, isRecord && record.withdraws():
+	case l.r.durability == storage.Always, isRecord && record.withdraws(), w.isStrict():
 		return true
 	case l.r.durability == storage.One:
 		_, isCommit := w.task.(*commitBatch)

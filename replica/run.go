@@ -25,6 +25,7 @@ import (
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/scan"
 	"github.com/dynaring/dynaring/replica/serve"
+	"github.com/dynaring/dynaring/replica/vote"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version/hlc"
 )
@@ -134,7 +135,7 @@ func New(o Options) *Replica {
 	r.siblings = &siblings.Tracker{Limit: r.maxSiblings, Read: r.GetProjection, Now: r.now}
 	r.bigKeys = bigkeys.New(bigkeys.Options{Store: o.Store, Head: r.GetShallow, Throttle: r.server.Throttle, Now: r.now, Log: o.Logger})
 	for i := range o.Lanes {
-		r.lanes = append(r.lanes, newLane(r, r.maintainer.Writer(i)))
+		r.lanes = append(r.lanes, newLane(r, r.maintainer.Writer(i), vote.NewLog(voteLogBytes/o.Lanes)))
 	}
 	hints, lost, failed := hint.Open(o.Store, resolveLimit(o.HintLimit, hint.DefaultLimit), r.now(), o.Logger)
 	r.hints, r.records.r, r.records.pins = hints, r, &r.pins

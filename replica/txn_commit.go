@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 
@@ -17,6 +18,7 @@ func (t *Txn) Commit(applied func(), durable func(error)) {
 	}
 	for i := range b.writes {
 		w.bytes += opBytes + len(b.writes[i].delta.Bytes())
+		b.isStrict = b.isStrict || b.writes[i].ballot != nil
 	}
 	if w.ops = len(b.writes); w.ops == 0 {
 		applied()
@@ -46,25 +48,36 @@ func (t *Txn) Commit(applied func(), durable func(error)) {
 	})
 }
 
+// NoVote returns why the replica does not vote for the strict writes that Commit has made durable, or nil. The caller has yet to
+// call [Replica.CheckOwners].
+func (t *Txn) NoVote() (err error) {
+	for i := range t.lanes {
+		err = cmp.Or(err, t.lanes[i].noVote)
+	}
+	return err
+}
+
 // commitBatch is the [task] that stores a transaction's prepared writes.
 type commitBatch struct {
-	txn     *Txn
-	writes  []*preparedWrite
-	staged  []*staged
-	left    atomic.Int32 // writes that are not visible yet
-	applied func()
-	durable func(error)
+	txn      *Txn
+	writes   []*preparedWrite
+	staged   []*staged
+	isStrict bool         // some write has a ballot
+	left     atomic.Int32 // writes that are not visible yet
+	applied  func()
+	durable  func(error)
 }
 
 func (b *commitBatch) slot(n int) uint16 { return b.writes[n].key.Slot }
 
 func (b *commitBatch) run(g *group, n int) error {
 	write := b.writes[n]
-	if at := g.r.LaneOf(write.key.Slot); b.txn.lanes[at].group != nil { // no step follows, and the commit needs the memory
+	at := g.r.LaneOf(write.key.Slot)
+	if b.txn.lanes[at].group != nil { // no step follows, and the commit needs the memory
 		g.r.lanes[at].releaseTxnGroup(&b.txn.lanes[at].txnGroup)
 	}
 	g.clientID, g.staged = write.by, b.staged
-	return g.mergeOwnWrite(write.update(), write.delta)
+	return g.mergeOwnAndVote(write.update(), &b.txn.lanes[at].noVote)
 }
 
 func (b *commitBatch) end(err error) { b.durable(err) }

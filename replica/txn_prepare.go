@@ -198,6 +198,7 @@ func (t *txnLane) runStep(w *work) error {
 		k := t.keys[string(u.row.Row)]
 		g.firstRead, g.now = k.firstRead, w.update.Txn.time.of(u.Key.Slot, clock)
 		g.runUpdate(u)
+		k.ballot = cmp.Or(k.ballot, u.Ballot)
 		g.countResult(u)
 		if err := g.chargeStep(w.update); err != nil {
 			return err
@@ -228,7 +229,7 @@ func (t *txnLane) recordWrites(w *work) {
 		key := u.Key
 		key.Key = bytes.Clone(key.Key)
 		for _, delta := range mergeSmall(k.step) {
-			write := &preparedWrite{key: key, row: k.row, delta: delta, by: u.By, events: events}
+			write := &preparedWrite{key: key, row: k.row, delta: delta, ballot: k.ballot, by: u.By, events: events}
 			t.prepared = append(t.prepared, write)
 			if p.stored.IsHead() {
 				k.deltas = append(k.deltas, write)

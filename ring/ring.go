@@ -1,9 +1,12 @@
 package ring
 
 import (
+	"encoding/binary"
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynaring/dynaring/storage/version/hlc"
 )
@@ -80,6 +83,18 @@ func (p *Preference) QuorumGroups() []Group {
 		return []Group{{p.Owners, p.Width}}
 	}
 	return p.Groups
+}
+
+// HashOwners returns a hash of the QuorumGroups. Nodes that agree on those get the same one.
+func (p *Preference) HashOwners() (sum uint64) {
+	for _, g := range p.QuorumGroups() {
+		group := uint64(g.Width)
+		for _, owner := range g.Owners {
+			group += xxhash.Sum64String(owner)
+		}
+		sum += xxhash.Sum64(binary.LittleEndian.AppendUint64(nil, group))
+	}
+	return sum
 }
 
 // Changing reports whether the slot has pending owners, or is in a handover.

@@ -26,9 +26,10 @@ func CompareKeys(k, l Key) int {
 
 // KeyedCell is a cell with its key.
 type KeyedCell struct {
-	Key  Key
-	Cell *version.Cell
-	Base *Base // of a new write; nil: not known
+	Key    Key
+	Cell   *version.Cell
+	Base   *Base   // of a new write; nil: not known
+	Ballot *Ballot // of a strict write; else nil
 }
 
 // DBs selects all databases, or one.

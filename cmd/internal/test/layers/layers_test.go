@@ -125,7 +125,7 @@ var lines = [][]string{
 	{"replica/collection", "replica/escape", "replica/index/tombstones"},
 	{
 		"replica/index/bigkeys", "replica/changefeed", "replica/damage", "replica/disktime", "replica/index/fieldttl", "replica/hint",
-		"replica/pin", "replica/index/siblings",
+		"replica/pin", "replica/index/siblings", "replica/vote",
 	},
 	{"replica/index/bloom", "replica/wire"},
 	{

@@ -1,0 +1,72 @@
+package vote
+
+import (
+	"errors"
+
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// An owner that answers with one of these has stored the write.
+var (
+	// ErrConflict is rule 1.
+	ErrConflict = errors.New("the key is strict, and has a write that this one has not seen")
+	// ErrOtherOwners is rule 4. The writer may ask again, once the nodes agree on the ring.
+	ErrOtherOwners = errors.New("the key is strict, and is changing owners")
+)
+
+// Change is one merge into an owner's cell. The cells may have any form.
+type Change struct {
+	Key           string
+	Before, After *version.Cell
+
+	// Of a strict write.
+	Ballot *wire.Ballot
+	Delta  *version.Cell
+}
+
+// Cast reports whether the owner votes for a strict write, and logs it if so.
+func (l *Log) Cast(c Change) bool {
+	write := c.Delta.State().Summarize().Cell()
+	if !l.isInOrder(c, write) {
+		return false
+	}
+	l.add(c, &voted{id: c.Ballot.ID, seen: encode(c.Ballot.Seen.Cell()), write: encode(write)})
+	return true
+}
+
+// Note logs a change without a vote. A new owner must not call it (rule 5).
+func (l *Log) Note(c Change) {
+	if c.Before.Digest() != c.After.Digest() {
+		l.add(c, nil)
+	}
+}
+
+// isInOrder is rules 1 and 3.
+func (l *Log) isInOrder(c Change, write *version.Cell) bool {
+	seen, state := c.Ballot.Seen.Cell(), c.Before
+	if seen.Includes(state) {
+		return true
+	}
+	for e := range l.backward(c.Key) {
+		isGap := e.after != state.Digest() // some change is not logged, and may have had a vote
+		if isGap || e.voted != nil && !e.voted.isOrderedWith(c.Ballot, write) {
+			return false
+		}
+		if state = e.before.decode(); seen.Includes(state) {
+			return true
+		}
+	}
+	return false
+}
+
+// voted is a write that the owner has voted for.
+type voted struct {
+	id          uint64
+	seen, write summary
+}
+
+// isOrderedWith reports whether another write is the same, or one of the two has seen the other.
+func (v *voted) isOrderedWith(b *wire.Ballot, write *version.Cell) bool {
+	return v.id == b.ID || v.seen.decode().Includes(write) || b.Seen.Cell().Includes(v.write.decode())
+}
