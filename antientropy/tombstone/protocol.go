@@ -174,12 +174,17 @@ func (c *Collector) dropOnOwners(ctx context.Context, r *ring.Ring, cells []cand
 			byOwner[owner] = append(byOwner[owner], cell)
 		}
 	}
-	failed := forEachNode(maps.Keys(byOwner), func(owner string) error {
+	drop := func(owner string) error {
 		if err := c.inBatches(byOwner[owner], func(_ int, batch []candidate) error { return c.dropAt(ctx, owner, batch) }); err != nil {
 			return fmt.Errorf("does not collect: %w", err)
 		}
 		return nil
-	})
+	}
+	// This node comes last, because it usually leads the slots. An owner that still had a tombstone would not vote for a strict
+	// write that has not seen it.
+	others := slices.DeleteFunc(slices.Collect(maps.Keys(byOwner)), func(owner string) bool { return owner == c.opts.Self })
+	failed := forEachNode(slices.Values(others), drop)
+	maps.Copy(failed, forEachNode(slices.Values([]string{c.opts.Self}), drop))
 	if c.job.RecordSlots(slots, failed.orNil()) != nil {
 		c.scanner.retryLater(cells, c.store.Uptime())
 		return failed
