@@ -101,8 +101,11 @@ func (r *epochRig) delegated() *txn.Delegated {
 }
 
 // runDelegated increments the stub and the ticket at the leader, for a request. Its outcome is the ticket's number.
-func (r *epochRig) runDelegated(d *txn.Delegated) error {
+func (r *epochRig) runDelegated(d *txn.Delegated) error { return r.runDelegatedWith(d, route.Quorum{}) }
+
+func (r *epochRig) runDelegatedWith(d *txn.Delegated, q route.Quorum) error {
 	w, o := r.watcher(r.leader), txn.Options{Workspace: true, Slots: []uint16{d.Slot}, MergeBytes: 1, Delegated: d}
+	w.Quorum = q
 	return w.Transact(context.Background(), o, func(*txn.Txn) error {
 		if _, err := w.increment(stub); err != nil {
 			return err

@@ -44,6 +44,7 @@
 //	cross_slot_snapshot.go   the same for reads across slots
 //	read_order.go            keeping the order of reads that run side by side
 //	retry.go                 running commands again that were refused before they started
+//	strict_txn.go            a transaction with a strict key is strict as a whole
 //	second_site.go           pops and scripts that wait for a second site
 //	deferral.go              bounding the memory of a batch, also for external.go
 //	steps.go                 removing a long range in several writes, and finishing what another node has begun

@@ -64,7 +64,7 @@ func (r *rig) pipelines(inTxn bool) func(n *node, commands ...string) []command.
 
 func (r *rig) env(n *node, table *command.Table) *command.Env {
 	return &command.Env{
-		Databases: 16, Commands: table, Now: time.Now, Log: slog.New(slog.DiscardHandler), LocalCell: n.replica.GetWithHints,
+		Strict: n.opts.Strict, Databases: 16, Commands: table, Now: time.Now, Log: slog.New(slog.DiscardHandler), LocalCell: n.replica.GetWithHints,
 		MaxKey: 1 << 10, MaxValue: func() int { return 1 << 20 }, Owners: func() int { return 3 }, Take: n.Take, Side: n.Side,
 		RequestMemory: r.requestMemory, StepBytes: r.stepBytes,
 		ActorName: func(vclock.Actor) string { return "" },

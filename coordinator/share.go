@@ -39,8 +39,9 @@ func (p *Pipeline) useInTxn(db uint8) error {
 	return p.txn.Abort(need)
 }
 
-// useAllInTxn is useInTxn for the databases of calls.
-func (p *Pipeline) useAllInTxn(calls []command.Call) (err error) {
+// useAllInTxn is useInTxn for the databases of calls, and checkStrict for their keys.
+func (p *Pipeline) useAllInTxn(calls []command.Call) error {
+	err := p.checkStrict(calls)
 	for i := 0; i < len(calls) && err == nil; i++ {
 		err = p.useInTxn(calls[i].Key.DB)
 	}

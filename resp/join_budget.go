@@ -42,13 +42,25 @@ func (b *batch) countJoinable(steps []step) int {
 }
 
 // mayJoin reports whether a pending step may share a transaction. A leaderless command must wait for no leader. And a commit has
-// only one outcome, although a pop succeeds without a second site, and other writes do not.
+// only one outcome, although a pop succeeds without a second site, and other writes do not, and a strict key may be refused alone.
 func (b *batch) mayJoin(st *step) bool {
+	if b.Keys.Env.Strict.Any() && slices.ContainsFunc(st.commands(), b.namesStrictKey) {
+		return false
+	}
 	if st.hasCalls() {
 		return st.row.OnKeys.Since != spec.Own && !(b.ss.TwoSites && st.row.OnKeys.Pops)
 	}
 	isUnfit := func(c dispatch.Invocation) bool { return c.Command.IsScript && !b.s.scripts.MayJoin(&b.Caller, c) }
 	return !b.ss.TwoSites && !slices.ContainsFunc(st.commands(), isUnfit)
+}
+
+func (b *batch) namesStrictKey(c dispatch.Invocation) bool {
+	for at := range c.Command.Keys(c.Args) {
+		if b.Keys.Env.Strict.Has(c.Args[at]) {
+			return true
+		}
+	}
+	return false
 }
 
 // size returns the bytes of the arguments that a step has to run.

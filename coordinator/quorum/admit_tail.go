@@ -61,8 +61,9 @@ type spread struct {
 
 // spreadNeed is what the copies of a spread have in common, so that none fails for another's sake.
 type spreadNeed struct {
-	w       int
-	purpose fulldisk.Purpose
+	w        int
+	purpose  fulldisk.Purpose
+	isStrict bool
 }
 
 func (q *Quorums) retireRecord(id wire.TxnID) {
@@ -194,7 +195,7 @@ func (q *Quorums) startSpread() []*spread {
 		encoded, _ := wire.CutStamp(c.Request)
 		stamp, _ := commitpoint.DecodeStamp(encoded) // as on its arrival
 		cells, purpose := cellsOf(c)
-		need := spreadNeed{int(stamp.W), purpose}
+		need := spreadNeed{int(stamp.W), purpose, wire.HasBallots(cells)}
 		at := slices.IndexFunc(t.spreads[first:], func(s *spread) bool { return s.spreadNeed == need })
 		if at < 0 {
 			at, t.spreads = len(t.spreads)-first, append(t.spreads, &spread{spreadNeed: need, done: make(chan struct{})})
@@ -222,7 +223,7 @@ func (q *Quorums) runSpread(s *spread) {
 			cells = append(cells, s.cells[i]...)
 		}
 	}
-	hasQuorum := len(cells) == 0 || q.spreadCells(cells, s.w, s.purpose)
+	hasQuorum := len(cells) == 0 || q.spreadCells(cells, s.w, s.purpose) && q.CollectVotes(context.Background(), cells, s.w, time.Now())
 	t := &q.tails
 	t.Lock()
 	defer t.Unlock()
@@ -237,8 +238,9 @@ func (q *Quorums) runSpread(s *spread) {
 // spreadCells stores committed cells at w nodes, and ships them. It soon gives up beside full disks, which may need deletes in
 // these very slots (invariant: no dead end), and if the lost leader was needed for the quorum.
 func (q *Quorums) spreadCells(cells []wire.KeyedCell, w int, purpose fulldisk.Purpose) bool {
-	for i := range cells {
-		cells[i].Base = nil // the leader's replica had it
+	cells = slices.Clone(cells)
+	for i := range cells { // only the leader's replica had the base, and the next leader needs the write with or without votes
+		cells[i].Base, cells[i].Ballot = nil, nil
 	}
 	began := time.Now()
 	if q.ships(q.router.Ring()) {

@@ -68,6 +68,8 @@
 //	leader_snapshot.go       the single-slot snapshot: reading several keys of a slot at one moment
 //	leader_final_expiry.go   whether expired data can go at once
 //
+//	strict.go                strict keys: a majority of the owners, and their votes
+//
 //	sites.go                 ships and relays cells
 //	sites_second.go          the wait for a second site
 //

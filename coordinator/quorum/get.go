@@ -89,7 +89,7 @@ func (q *Quorums) lookUpReads(ctx context.Context, req *Request, reads []Read) (
 			continue
 		}
 		p := v.Ring.Lookup(r.Key.Slot)
-		need := q.router.ReadQuorum(r.R, p.Width)
+		need, isStrict := q.readQuorum(r, p)
 		here := slices.Contains(p.Owners, q.router.Self())
 		q.reportWeakRead(r.Key.Slot, need, p)
 		quorum := need
@@ -119,7 +119,7 @@ func (q *Quorums) lookUpReads(ctx context.Context, req *Request, reads []Read) (
 			d.origin, d.leader = req.Origin, req.leader
 		}
 		d.addItem(&v, p, readItem{
-			key: r.Key, projection: r.Projection, tag: i, need: need, ordered: r.Ordered, leader: r.Leader,
+			key: r.Key, projection: r.Projection, tag: i, need: need, ordered: r.Ordered, leader: r.Leader, strict: isStrict,
 			mayDefer: r.MayDefer, monotonic: r.Monotonic, inSnapshot: r.InSnapshot, asFallback: r.AsFallback && !here,
 		})
 		d.hasSnapshots, d.hasMonotonic = d.hasSnapshots || r.InSnapshot, d.hasMonotonic || r.Monotonic
@@ -137,9 +137,10 @@ func (q *Quorums) findUnleased(req *Request, r *ring.Ring, reads []Read, unlease
 }
 
 // mayUseLease reports whether this node, as the slot's leader, can answer a read by itself. The other owners may have acknowledged a
-// commit that is only prepared here. If its lock ends without that commit, the lease has ended before.
+// commit that is only prepared here. If its lock ends without that commit, the lease has ended before. Any member can verify a
+// lease, so the read of a strict key takes none.
 func (q *Quorums) mayUseLease(req *Request, r *ring.Ring, read *Read) bool {
-	if !read.Ordered || req.leader == nil || read.Leader != "" || read.Monotonic || q.mayBeCached() {
+	if !read.Ordered || req.leader == nil || read.Leader != "" || read.Monotonic || q.mayBeCached() || q.opts.Strict.Has(read.Key.Key) {
 		return false
 	}
 	p := r.Lookup(read.Key.Slot)

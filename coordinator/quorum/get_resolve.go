@@ -89,10 +89,10 @@ func (d *readDriver) resolveGroup(g *readGroup) {
 		case redirectToPeer:
 			it.err = &route.RedirectError{Node: peers.ahead}
 		case failWithoutQuorum:
-			it.err = &route.NoQuorumError{Op: route.OpRead, Need: g.tally.need, Got: g.tally.reportedVotes()}
+			it.err = &route.NoQuorumError{Op: route.OpRead, Need: g.tally.need, Got: g.tally.reportedVotes(), Strict: d.isForStrictKey(it)}
 		case failWithoutOwners:
 			d.q.Counters.NoQuorum.Add(1)
-			it.err = &route.NoQuorumError{Op: route.OpRead, Need: g.tally.need, Got: g.ownerVotes()}
+			it.err = &route.NoQuorumError{Op: route.OpRead, Need: g.tally.need, Got: g.ownerVotes(), Strict: d.isForStrictKey(it)}
 		case failToMerge:
 			it.err = fmt.Errorf("%s: %w", peers.notMergeable, version.ErrNotMergeable)
 		}

@@ -75,6 +75,9 @@ func (r *replication) mayBeAdmitted(request *commitpoint.Request) bool {
 	isNamed := func(node string) bool { return request.Processes.Has(r.q.processOf(node)) }
 	for i := range r.groups {
 		g, reached, named := &r.groups[i], 0, 0
+		if g.isStrict && g.reached < g.tally.need { // its writes are refused
+			continue
+		}
 		for _, c := range g.calls[1:] {
 			if c.node != "" {
 				reached++
@@ -130,7 +133,7 @@ const maxKeptReceipts = 64 << 10
 // The acknowledgements of the others count too.
 func (r *replication) reporterOf(g *writeGroup) commitpoint.Process {
 	for _, c := range g.calls[1:] {
-		if c.node != r.q.router.Self() && !c.relayed && r.q.replica.FollowersSync() {
+		if c.node != r.q.router.Self() && !c.relayed && (g.isStrict || r.q.replica.FollowersSync()) {
 			return r.q.processOf(c.node)
 		}
 	}
@@ -171,7 +174,7 @@ func (r *replication) noteAdmission(g *writeGroup) {
 // hasAdmitted reports whether the answer to a stamped copy shows its admission. A member admits a copy before it tries to store it.
 func hasAdmitted(err error) bool {
 	code := peer.CodeOf(err)
-	return err == nil || code == peer.CodeRefused || code == peer.CodeFailed || code == peer.CodeHintsFull || code == peer.CodeDamaged
+	return err == nil || code == peer.CodeRefused || code == peer.CodeFailed || code == peer.CodeHintsFull || code == peer.CodeDamaged || isNoVote(err)
 }
 
 // isNotAdmitted reports whether an error is a member's verdict on a stamp.

@@ -70,7 +70,7 @@ func (b *batch) chooseHold() {
 // mayHold reports whether some of the writes may be held. Those of one batch then have to be on one lane.
 func (q *Quorums) mayHold(writes []Write) bool {
 	r := q.router.Ring()
-	needsPeer := func(w Write) bool { return q.router.WriteQuorum(w.W, r.Lookup(w.Update.Key.Slot).Width) > 1 }
+	needsPeer := func(w Write) bool { return q.writeQuorum(q.quorumOf(&w), r.Lookup(w.Update.Key.Slot)) > 1 }
 	return r != nil && slices.ContainsFunc(writes, needsPeer)
 }
 
@@ -140,6 +140,7 @@ func (b *batch) ended(isStored bool) {
 	}
 	b.Mu.Lock()
 	defer b.Mu.Unlock()
+	b.noOwnVote = b.held.NoVote
 	if b.ending, b.hold.isDropped = how, !isStored; b.open == 0 || b.isAwaitingEnd || how == dropped {
 		b.Wake()
 	}

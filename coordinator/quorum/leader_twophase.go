@@ -37,8 +37,8 @@ type Prepared struct {
 
 // Replicated is the outcome of Replicate.
 type Replicated struct {
-	// OK: the cells of each slot are stored at its leader, and at W nodes in all. If not, any of the
-	// cells may be stored, and the caller has to write all of them again.
+	// OK: the cells of each slot are stored at its leader, and at W nodes in all, and strict writes have their votes. If not,
+	// any of the cells may be stored. The caller has to write all of them again, and then call [Quorums.CollectVotes].
 	OK bool
 	// Dropped says why an Admission has not come, or not in time. The other fields are then zero.
 	Dropped Dropped
@@ -50,8 +50,9 @@ type Replicated struct {
 	// was asked in an owner's place.
 	Idle <-chan struct{}
 
-	otherSite *siteWait // see AwaitOtherSite
-	until     time.Time
+	ringsDiffer bool      // strict writes lack votes, because the nodes know different owners
+	otherSite   *siteWait // see AwaitOtherSite
+	until       time.Time
 }
 
 // Replicate stores the cells of a committed transaction at the quorum that is asked for. It is the
@@ -124,7 +125,7 @@ func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []
 	if waited := c.awaitQuorums(ctx); ship {
 		q.noteWait(v.Ring, waited)
 	}
-	ok := c.metAllQuorums()
+	ok, ringsDiffer := c.judgeQuorums()
 	if c.hold.isUsed() {
 		c.endHold(ok)
 	}
@@ -139,7 +140,10 @@ func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []
 
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
-	return Replicated{OK: ok, Revoked: revoked, Shadowed: slices.Clone(c.shadowed), Idle: idle, otherSite: otherSite, until: began.Add(q.router.Timeout() + extra)}
+	return Replicated{
+		OK: ok, Revoked: revoked, Shadowed: slices.Clone(c.shadowed), Idle: idle,
+		ringsDiffer: ringsDiffer, otherSite: otherSite, until: began.Add(q.router.Timeout() + extra),
+	}
 }
 
 // commitAtOnce has the leaders and the other owners store cells that are committed already. end must be called once they have.
@@ -177,15 +181,18 @@ func (p *Prepared) reportSent() {
 	}
 }
 
-func (c *commit) metAllQuorums() bool {
+// judgeQuorums reports whether all groups have their quorums, and whether a change of owners has cost some group votes.
+func (c *commit) judgeQuorums() (areMet, ringsDiffer bool) {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
-	for g := range c.groups {
-		if c.groups[g].tally.outcome() != quorumMet {
-			return false
-		}
+	areMet = true
+	for i := range c.groups {
+		g := &c.groups[i]
+		hasOtherBallots := c.hasOtherBallots(g)
+		areMet = areMet && g.tally.outcome() == quorumMet && !hasOtherBallots
+		ringsDiffer = ringsDiffer || g.ringsDiffer || hasOtherBallots
 	}
-	return true
+	return areMet, ringsDiffer
 }
 
 // addPrepared sorts one leader's cells into groups, those of a slot next to each other.
@@ -193,16 +200,17 @@ func (c *commit) addPrepared(v *route.View, w int, p *Prepared) {
 	leader := cmp.Or(p.Leader, c.q.router.Self())
 	c.epoch, c.purpose, c.sorted = p.Epoch, p.Purpose, append(c.sorted[:0], p.Cells...)
 	slices.SortStableFunc(c.sorted, func(a, b wire.KeyedCell) int { return cmp.Compare(a.Key.Slot, b.Key.Slot) })
-	g := 0
-	for i, kc := range c.sorted {
-		if i == 0 || kc.Key.Slot != c.sorted[i-1].Key.Slot {
-			pref := v.Ring.Lookup(kc.Key.Slot)
-			g = c.groupFor(v, pref, c.q.router.WriteQuorum(w, pref.Width), leader, slices.Contains(pref.Owners, leader))
-			if !p.optional { // the next lock holder reads the leader's replica
-				c.groups[g].tally.required = bit(0)
-			}
+	for from, to := 0, 0; from < len(c.sorted); from = to {
+		slot := c.sorted[from].Key.Slot
+		for to < len(c.sorted) && c.sorted[to].Key.Slot == slot {
+			to++
 		}
-		c.groups[g].cells = append(c.groups[g].cells, kc)
+		cells, pref := c.sorted[from:to], v.Ring.Lookup(slot)
+		g := c.groupFor(v, pref, route.Quorum{W: w, Strict: wire.HasBallots(cells)}, leader, slices.Contains(pref.Owners, leader))
+		if !p.optional { // the next lock holder reads the leader's replica
+			c.groups[g].tally.required = bit(0)
+		}
+		c.groups[g].cells = append(c.groups[g].cells, cells...)
 	}
 	clear(c.sorted)
 }
@@ -254,11 +262,12 @@ func (c *commit) countLeader(g int, leader string, err error) {
 	group := &c.groups[g]
 	c.Mu.Lock()
 	isOwn := group.calls[0].node == leader
-	admits := isOwn && err == nil && c.hold.isUsed() && !group.isAdmitted
+	admits := isOwn && (err == nil || isNoVote(err)) && c.hold.isUsed() && !group.isAdmitted
 	if group.isAdmitted = group.isAdmitted || admits; isOwn {
 		if group.tally.recordAnswer(0, err == nil); err != nil && !route.MayBeOverload(err) {
 			group.tally.expected &^= bit(0)
 		}
+		c.noteNoVote(group, err)
 		c.decideGroup(g)
 	}
 	c.Mu.Unlock()
@@ -288,7 +297,7 @@ func (c *commit) sendCoalesced(calls []*writeCall) {
 			c.sendCalls(some)
 		default:
 			c.holdFor(some)
-			body := wire.AppendApplyFor(nil, c.cellsOf(some), c.purpose)
+			body := appendCopy(nil, c.cellsOf(some), c.purpose)
 			c.q.peers.Call(some[0].node, peer.Foreground, peer.KindApply, body, some[0].deadline, func(r peer.Reply) { answerAll(some, r) })
 		}
 	}
@@ -298,11 +307,12 @@ func (c *commit) sendCoalesced(calls []*writeCall) {
 const maxSharingBytes = 64 << 20
 
 // callsInMessage returns how many calls, from the first on, share a message. A hint never does: it is for
-// one owner.
+// one owner. Nor do strict and ordinary writes, because a refused vote fails the whole message.
 func (c *commit) callsInMessage(calls []*writeCall) (n int) {
 	for size := 0; n < len(calls) && size < route.SoftFrameBytes; n++ {
 		call, group := calls[n], &c.groups[calls[n].group]
-		if call.node != calls[0].node || call.kind() == peer.KindHint || len(group.frames) > 1 || len(group.body) > maxSharingBytes {
+		isAlike := call.node == calls[0].node && group.isStrict == c.groups[calls[0].group].isStrict
+		if !isAlike || call.kind() == peer.KindHint || len(group.frames) > 1 || len(group.body) > maxSharingBytes {
 			break
 		}
 		size += len(group.body)

@@ -41,6 +41,7 @@ func (b *batch) put(ctx context.Context, read func()) {
 	b.writeLocally()              // mint and store the new versions; sendToOwners sends them to the other owners
 	waited := b.awaitQuorums(ctx) // wait for W acknowledgements, and turn to fallbacks for silent owners
 	b.awaitEnd()                  // if the local replica holds them, wait until it has stored or dropped them
+	b.recountVotes(ctx)           // of strict writes that have met a change of owners, which is rare
 	b.noteLeaderless()
 	b.endOtherLeases() // tell a node that reads without a quorum, which is rare
 	b.fillOutcomes(b.outcome)
@@ -61,13 +62,13 @@ func (b *batch) lookUpOwners() {
 		if !owner && !q.router.MayCoordinateAsFallback(v, p, op.AsFallback) {
 			return route.ErrNotOwner
 		}
-		need := q.router.WriteQuorum(op.W, p.Width)
-		g := b.groupFor(v, p, need, self, owner)
+		g := b.groupFor(v, p, op.Quorum, self, owner)
+		need := b.groups[g].tally.need
 		if reached := b.groups[g].reached; reached < need {
 			if q.router.AnyStatus(p.Owners, func(s route.Status) bool { return s.Contact == route.Paused }) { // it has fallen silent since the admission, where the next try waits
 				return route.ErrBusy
 			}
-			return q.noQuorum(op.Mode, need, reached)
+			return q.noQuorum(op.Write, need, reached)
 		}
 		if b.lacksProber && need > 1 { // a peer has just returned
 			return route.ErrBusy
@@ -121,7 +122,7 @@ func (b *batch) outcome(op *operation) error {
 		return nil
 	}
 	b.q.Counters.Uncertain.Add(1)
-	return &route.UncertainError{K: group.tally.acks(), W: group.tally.need, Dot: op.Update.Dot, Silent: group.unacknowledged(b.q.router.Self()), Why: b.diskFull}
+	return &route.UncertainError{K: group.tally.acks(), W: group.tally.need, Dot: op.Update.Dot, Silent: group.unacknowledged(b.q.router.Self()), Why: b.why}
 }
 
 // finish ends the batch, and runs what some writes need before they are acknowledged. Mostly that is nothing.
@@ -144,10 +145,11 @@ func (b *batch) finish(ctx context.Context, again restamps) {
 	}
 }
 
-func (q *Quorums) noQuorum(m Mode, need, got int) error {
+func (q *Quorums) noQuorum(w *Write, need, got int) error {
 	q.Counters.NoQuorum.Add(1)
-	if m == ReadOnly { // the error must not speak of a write
-		return &route.NoQuorumError{Op: route.OpTransaction, Need: need, Got: got}
+	err := &route.NoQuorumError{Op: route.OpWrite, Need: need, Got: got, Strict: w.Strict}
+	if w.Mode == ReadOnly { // the error must not speak of a write
+		err.Op = route.OpTransaction
 	}
-	return &route.NoQuorumError{Op: route.OpWrite, Need: need, Got: got}
+	return err
 }

@@ -23,13 +23,19 @@ func (q *Quorums) admit(ctx context.Context, req Request, writes []Write) *batch
 		return b
 	}
 	for from := 0; from < len(writes); {
-		p, cost := r.Lookup(writes[from].Update.Key.Slot), 0
+		p, cost, strictNeed := r.Lookup(writes[from].Update.Key.Slot), 0, 0
 		for ; from < len(writes); from++ {
 			w := &writes[from]
 			if next := r.Lookup(w.Update.Key.Slot); next != p && next.Set != p.Set {
 				break
 			}
 			cost += 1 + w.Bytes/costBytes
+			if asked := q.quorumOf(w); asked.Strict {
+				strictNeed = max(strictNeed, q.writeQuorum(asked, p))
+			}
+		}
+		if strictNeed > 0 {
+			q.awaitMajority(ctx, p, strictNeed)
 		}
 		q.router.AwaitReachable(ctx, p, (*ring.Preference).HintHolders, q.router.WriteQuorum(writes[from-1].W, p.Width))
 		b.claims.add(q, p.Owners, cost, given.Forwarded())

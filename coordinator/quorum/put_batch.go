@@ -28,6 +28,7 @@ type batch struct {
 	deltas    []delta
 	ofKey     []version.Mergeable // scratch for collectDeltas
 	slots     []uint16            // scratch for [Leader]
+	ballot    uint64              // see ballotID
 	otherSite *siteWait           // nil: no write waits for another site
 
 	// Of a batch with read-modify-writes: see [Leader.lead].
@@ -51,9 +52,10 @@ type operation struct {
 // keyState is one key of one group. However many operations a batch has on the key, one cell
 // carries them to the other owners.
 type keyState struct {
-	read firstRead
-	cell *version.Cell
-	base *wire.Base // of the first of the deltas in cell; nil: not known
+	read   firstRead
+	cell   *version.Cell
+	base   *wire.Base   // of the first of the deltas in cell; nil: not known
+	ballot *wire.Ballot // likewise; nil: the write is not strict
 }
 
 func (q *Quorums) makeBatch() any {
@@ -78,7 +80,7 @@ func (q *Quorums) newBatch(req Request, writes []Write) *batch {
 // Reset drops all references to the writes, and keeps the batch's memory.
 func (b *batch) Reset() {
 	b.reset()
-	b.lacksProber, b.isVerified = false, false
+	b.lacksProber, b.isVerified, b.ballot = false, false, 0
 	b.updates.Hold, b.held, b.ending, b.isAwaitingEnd = nil, replica.Hold{Ended: b.held.Ended}, stillHeld, false
 	clear(b.live)
 	clear(b.states)
@@ -94,6 +96,7 @@ func (b *batch) Reset() {
 func (b *batch) plan(ctx context.Context, steps func()) {
 	q := b.q
 	b.inFlight = q.writesInFlight.Begin()
+	b.markStrict()
 	b.view, b.plannedAt = q.router.View(), time.Now()
 	b.Limits = q.router.Bounds(ctx, b.req.Limits, b.plannedAt)
 	switch {
@@ -160,6 +163,9 @@ func (b *batch) fillUpdates() {
 		b.updates.Ops = append(b.updates.Ops, op.Update)
 		u := &b.updates.Ops[len(b.updates.Ops)-1]
 		u.Owner, u.ExpiryIsFinal = b.groupOf(op.key).owner, b.states[op.key].read.expiryIsFinal
+		if op.Strict {
+			u.BallotID = b.ballotID()
+		}
 		if op.TwoSites && op.Mode != ReadOnly && !u.Projection.Blind { // the other site must be able to read the key by itself
 			u.WithValue, u.Projection.Bytes = true, nil
 		}

@@ -29,6 +29,7 @@ func (b *batch) collectDeltas() (bytes int) {
 			continue // an amended draft is stored once
 		}
 		b.deltas = append(b.deltas, delta{key, u.Delta})
+		b.states[key].ballot = cmp.Or(b.states[key].ballot, u.Ballot)
 		if u.Base != nil {
 			b.states[key].base = u.Base
 		}
@@ -49,7 +50,7 @@ func (b *batch) collectDeltas() (bytes int) {
 		g, state := b.groupOf(key), &b.states[key]
 		state.cell = version.MergeAll(b.ofKey).Cell()
 		b.ofKey = slices.Delete(b.ofKey, 0, len(b.ofKey))
-		g.cells = append(g.cells, wire.KeyedCell{Key: b.keys.keys[key].key, Cell: state.cell, Base: state.base})
+		g.cells = append(g.cells, wire.KeyedCell{Key: b.keys.keys[key].key, Cell: state.cell, Base: state.base, Ballot: state.ballot})
 	}
 	return bytes
 }

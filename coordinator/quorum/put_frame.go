@@ -7,6 +7,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/fulldisk"
 )
 
 // frame locates a request in its group's body. It is complete without the bases at its end, which are
@@ -32,14 +33,19 @@ func (r *replication) encode(g *writeGroup) {
 			f.seq = r.appendStamp(g, f.cells)
 		}
 		f.from = len(g.body)
-		g.body = wire.AppendApplyFor(g.body, cells[:n], r.purpose)
-		if f.bases = len(g.body); f.bases-f.from <= 2*route.SoftFrameBytes { // else there may be no room for them
+		g.body = appendCopy(g.body, cells[:n], r.purpose)
+		if f.bases = len(g.body); !g.isStrict && f.bases-f.from <= 2*route.SoftFrameBytes { // else there may be no room for them
 			g.body = wire.AppendBases(g.body, cells[:n])
 		}
 		f.to = len(g.body)
 		g.frames = append(g.frames, f)
 		cells = cells[n:]
 	}
+}
+
+// appendCopy appends the peer.KindApply request for new writes.
+func appendCopy(dst []byte, cells []wire.KeyedCell, purpose fulldisk.Purpose) []byte {
+	return wire.AppendBallots(wire.AppendApplyFor(dst, cells, purpose), cells)
 }
 
 const (
@@ -54,7 +60,7 @@ const (
 // Only where that would exceed limit bytes is a slot split.
 func cellsInFrame(cells []wire.KeyedCell, limit int) (n int) {
 	for size := 0; n < len(cells); n++ {
-		more := cellOverhead + len(cells[n].Key.Key) + len(cells[n].Cell.Bytes())
+		more := cellOverhead + len(cells[n].Key.Key) + len(cells[n].Cell.Bytes()) + cells[n].Ballot.Size()
 		sameSlot := n > 0 && cells[n].Key.Slot == cells[n-1].Key.Slot
 		if n > 0 && (size+more > limit || size >= route.SoftFrameBytes && !sameSlot) {
 			break

@@ -28,6 +28,9 @@ type writeGroup struct {
 	frames []frame
 
 	isAdmitted bool // some node has admitted all frames
+
+	isStrict    bool // see strict.go
+	ringsDiffer bool // a node has not voted, because it knows other owners
 }
 
 // reset drops all references to the cells, and keeps the group's memory.
@@ -36,25 +39,29 @@ func (g *writeGroup) reset() {
 	clear(g.cells)
 	clear(g.frames)
 	g.cells, g.body, g.frames, g.isAdmitted = g.cells[:0], route.KeepSmall(g.body), g.frames[:0], false
+	g.ringsDiffer = false
 	g.copies = copies{calls: g.calls[:0], hedgeDelays: g.hedgeDelays[:0]}
 }
 
 // isAlone reports whether the writer's copy is the only one that the cells are meant to have.
 func (g *writeGroup) isAlone() bool { return g.list.Width == 1 && len(g.calls) == 1 }
 
-// groupFor returns the index of the group for cells of p's slots at W = need. writer is the node that
+// groupFor returns the index of the group for cells of p's slots at some quorum. writer is the node that
 // has made the cells: this node, except in a commit. owner says whether the writer is a current owner.
-func (r *replication) groupFor(v *route.View, p *ring.Preference, need int, writer string, owner bool) int {
-	q, self := r.q, r.q.router.Self()
+func (r *replication) groupFor(v *route.View, p *ring.Preference, asked route.Quorum, writer string, owner bool) int {
+	q, self, need := r.q, r.q.router.Self(), r.q.writeQuorum(asked, p)
 	for i := range r.groups {
 		g := &r.groups[i]
-		if g.list.Set == p.Set && g.tally.need == need && g.calls[0].node == writer && (g.allOwnersUp || slices.Equal(g.fallbacks, q.writeFallbacks(p, need))) {
+		isAlike := g.list.Set == p.Set && g.tally.need == need && g.isStrict == asked.Strict && g.calls[0].node == writer
+		if isAlike && (g.allOwnersUp || g.isStrict || slices.Equal(g.fallbacks, q.writeFallbacks(p, need))) {
 			return i
 		}
 	}
 	r.groups = route.Grow(r.groups)
 	g := &r.groups[len(r.groups)-1]
-	g.list, g.lostPending, g.owner, g.fallbacks = p, 0, owner, q.writeFallbacks(p, need)
+	if g.list, g.lostPending, g.owner, g.isStrict = p, 0, owner, asked.Strict; !g.isStrict {
+		g.fallbacks = q.writeFallbacks(p, need)
+	}
 	g.calls = append(g.calls, copyCall{node: writer})
 	if owner { // a fallback coordinator's origin reaches no owner either, so it is of no use as a relay
 		g.calls[0].owner, g.origin = writer, r.origin
@@ -104,8 +111,8 @@ func (r *replication) groupFor(v *route.View, p *ring.Preference, need int, writ
 func (r *replication) initTally(g *writeGroup, p *ring.Preference, need, current int) {
 	q, writer := r.q, g.calls[0].node
 	g.tally = newTally(need, bit(1+current)-1)
-	g.tally.groups, g.tally.loose = jointGroups(p, need, writer, r.nodes[:current]), true
-	if q.replica.OnlyCoordinatorSyncs() {
+	g.tally.groups, g.tally.loose = jointGroups(p, need, writer, r.nodes[:current]), !g.isStrict
+	if q.replica.OnlyCoordinatorSyncs() && !g.isStrict {
 		g.tally.required = bit(0)
 	}
 	g.awaited = q.awaitedOrigin(r.origin, r.nodes[:current], need)
@@ -116,7 +123,12 @@ func (r *replication) initTally(g *writeGroup, p *ring.Preference, need, current
 			r.firstHedge = late
 		}
 	}
-	if g.reached = 1 + current; g.reached < need {
+	if g.isStrict {
+		if !g.owner {
+			g.tally.voters &^= bit(0)
+		}
+		g.reached = g.tally.votes(g.tally.voters)
+	} else if g.reached = 1 + current; g.reached < need {
 		g.reached = q.router.CountReachable(need, p.Owners, g.fallbacks)
 	}
 }

@@ -21,7 +21,7 @@ type firstRead struct {
 	planned    bool
 	r          int      // 0: the key is not read
 	earlier    int      // the R at which it was read before, under the same lock
-	strict     bool     // see StrictRead
+	strict     bool     // only owners count: see StrictRead, and strict.go
 	optimistic bool     // all its operations have an OptimisticRead
 	fields     [][]byte // that its operations need to know; nil: all
 	needsPeers bool     // no lease can replace it
@@ -66,6 +66,9 @@ func (b *batch) planReads() {
 		p := b.view.Ring.Lookup(op.Update.Key.Slot)
 		if read.r = max(read.r, q.router.ReadQuorum(op.R, p.Width)); op.Read == StrictRead {
 			read.r, read.strict = max(read.r, q.strictQuorum(&b.view, p)), true
+		}
+		if op.Strict {
+			read.r, read.strict = max(read.r, majorityOf(p)), true
 		}
 	}
 }
@@ -139,7 +142,7 @@ func (b *batch) readAndCatchUp(ctx context.Context, onlyQuorum bool) {
 	for n := range rd.items {
 		it := &rd.items[n]
 		if q, ok := it.err.(*route.NoQuorumError); ok {
-			it.err = &route.NoQuorumError{Op: route.OpCheck, Need: q.Need, Got: q.Got, Unknown: q.Unknown}
+			it.err = &route.NoQuorumError{Op: route.OpCheck, Need: q.Need, Got: q.Got, Unknown: q.Unknown, Strict: q.Strict}
 		}
 		b.states[it.tag].read.err, b.states[it.tag].read.diverged = it.err, it.diverged
 		if it.behind {

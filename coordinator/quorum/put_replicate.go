@@ -34,13 +34,14 @@ type replication struct {
 	onProgress func() // is called after each step and each answer, without Mu; may be nil
 
 	// Guarded by Mu, as Limits are from began on.
-	calls    []*writeCall
-	stage    stage
-	refusal  error           // the writer's, of all cells
-	diskFull string          // the error text of a node whose disk is full
-	shadowed []wire.Shadowed // as the acknowledgements have reported them
-	open     int             // groups without an outcome
-	overdue  bool            // the time is over, and the caller only waits for stage to leave queued
+	calls     []*writeCall
+	stage     stage
+	refusal   error           // the writer's, of all cells
+	noOwnVote error           // of a writer that has stored its strict writes, but does not vote for them
+	why       string          // the error text of a node whose disk is full, or that does not vote
+	shadowed  []wire.Shadowed // as the acknowledgements have reported them
+	open      int             // groups without an outcome
+	overdue   bool            // the time is over, and the caller only waits for stage to leave queued
 }
 
 // stage is how far the writer has got with its own copy.
@@ -62,7 +63,7 @@ func (r *replication) reset() {
 	r.groups, r.calls, r.claims = r.groups[:0], r.calls[:0], r.claims[:0]
 	r.hold.reset()
 	r.origin, r.epoch, r.purpose, r.firstHedge, r.onProgress = "", 0, fulldisk.Growth, 0, nil
-	r.stage, r.refusal, r.diskFull, r.shadowed, r.open, r.overdue = queued, nil, "", nil, 0, false
+	r.stage, r.refusal, r.noOwnVote, r.why, r.shadowed, r.open, r.overdue = queued, nil, nil, "", nil, 0, false
 }
 
 func (r *replication) notify() {
@@ -324,7 +325,7 @@ func (r *replication) durable(err error) {
 	for g := range r.groups {
 		if group := &r.groups[g]; len(group.frames) > 0 {
 			watched = watched || len(group.hedgeDelays) > 0
-			r.recordAnswer(g, 0, err, now)
+			r.recordAnswer(g, 0, r.ownAnswer(group, err), now)
 		}
 	}
 	next := r.calls[first:]
@@ -341,6 +342,14 @@ func (r *replication) durable(err error) {
 	}
 }
 
+// ownAnswer returns the writer's answer in a group, once its sync has ended with err. r.Mu is held.
+func (r *replication) ownAnswer(g *writeGroup, err error) error {
+	if err == nil && g.isStrict {
+		return r.noOwnVote
+	}
+	return err
+}
+
 // recordAnswer counts a node's answer, and makes the calls for a retry or a hint if it has
 // failed. r.Mu is held.
 func (r *replication) recordAnswer(g, pos int, err error, now time.Time) {
@@ -351,12 +360,13 @@ func (r *replication) recordAnswer(g, pos int, err error, now time.Time) {
 	case group.retryLate(pos, err, now, r.q.router):
 	default:
 		if remote, ok := err.(*peer.RemoteError); ok && remote.Code == peer.CodeRefused {
-			r.diskFull = remote.Text
+			r.why = remote.Text
 		}
+		r.noteNoVote(group, err)
 		if group.calls[pos].hint {
 			r.q.Counters.HintsFailed.Add(1)
 		}
-		if !group.recordFailure(pos, err, now, r.q.router) {
+		if !group.recordFailure(pos, err, now, r.q.router) && !isNoVote(err) {
 			r.q.Counters.Missed.Add(1)
 		}
 	}

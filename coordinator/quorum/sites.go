@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"bytes"
 	"context"
 	"slices"
 	"time"
@@ -48,7 +47,7 @@ func (q *Quorums) ships(r *ring.Ring) bool { return q.link != nil && r.HasOtherS
 // ship hands a shipment to the link, which keeps its slice. The keys are copied. w is nil unless a client waits for it.
 func (q *Quorums) ship(s Shipment, w *siteWait) {
 	for i := range s.Cells {
-		s.Cells[i].Key.Key, s.Cells[i].Base = bytes.Clone(s.Cells[i].Key.Key), nil
+		s.Cells[i] = wire.KeyedCell{Key: cloneKey(s.Cells[i].Key), Cell: s.Cells[i].Cell}
 	}
 	if w != nil {
 		q.link.Ship(w.attach(s))
@@ -168,5 +167,5 @@ func (q *Quorums) applyAt(node string, cells []wire.KeyedCell, purpose fulldisk.
 		q.replica.Apply(&replica.ApplyBatch{Cells: cells, Purpose: purpose, Read: until.Add(-wire.OpLifetime), Done: done})
 		return
 	}
-	q.peers.Call(node, peer.Foreground, peer.KindApply, wire.AppendApplyFor(nil, cells, purpose), until, func(r peer.Reply) { done(r.Err) })
+	q.peers.Call(node, peer.Foreground, peer.KindApply, appendCopy(nil, cells, purpose), until, func(r peer.Reply) { done(r.Err) })
 }

@@ -76,6 +76,7 @@ type NoQuorumError struct {
 	Unknown bool
 	// NotOwner: a node has answered that it does not own the slot, so its ring differs from this node's.
 	NotOwner bool
+	Strict   bool            // only owners have counted, because of a strict key
 	Why      command.Failure // the reason that a node gave for refusing, if any did
 	// Slots are those that a scan or a count cannot read.
 	Slots []ring.Range
@@ -88,6 +89,8 @@ func (e *NoQuorumError) Is(target error) bool { return e.Why.Is(target) }
 // Error says what was needed and what there was.
 func (e *NoQuorumError) Error() string {
 	switch {
+	case e.Strict:
+		return fmt.Sprintf("a strict key needs a majority of its owners, and %d of the %d needed can be reached: nothing was stored, try again", e.Got, e.Need)
 	case e.Op == OpWrite:
 		return fmt.Sprintf("%d of the %d nodes needed for the write can be reached: nothing was stored, try again", e.Got, e.Need)
 	case e.Op == OpTransaction && e.Why.Text != "":

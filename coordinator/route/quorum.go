@@ -5,6 +5,8 @@ type Quorum struct {
 	R, W int // 0: the default of the node that runs the request
 	// TwoSites makes a write wait until a quorum of another site has stored it too.
 	TwoSites bool
+	// Strict marks a write of a strict key, and all calls of a transaction with one. They need a majority of their keys' owners.
+	Strict bool
 }
 
 // ReadQuorum returns the R of a request that asks for so many answers (0: this node's R), capped

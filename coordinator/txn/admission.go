@@ -94,7 +94,7 @@ func (t *twoPhase) storeOnAdmission(ctx context.Context, cells []wire.KeyedCell,
 			return nil, t.abandonIfUncertain(ErrUncertain)
 		}
 	}
-	if !replicated.OK && t.m.storeCommitted(ctx, cells, t.opts.W) != nil { // a leader is lost: any owner will do
+	if !replicated.OK && !t.storeAtAnyOwners(ctx, cells) {
 		return nil, t.abandonIfUncertain(ErrUncertain)
 	}
 	// Another leader admits the writes without a tail. If this node was skipped, no failover has waited for their quorum.

@@ -69,7 +69,7 @@ func (t *twoPhase) hasCommittedAt(l *leader) bool {
 		return true
 	}
 	state := t.m.redeliver(l.node, t.commitMessage(l, t.m.router.Timeout()))
-	return state == locktable.Granted || state == stateCommitted
+	return state == locktable.Granted || state == stateCommitted || state == stateWithoutVote
 }
 
 // abandonIfUncertain returns the error of a commit that has failed. If the commit may yet take effect, it revokes the

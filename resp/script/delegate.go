@@ -132,7 +132,7 @@ func (s *Runner) RunDelegated(c *dispatch.Caller, req *delegate.Request, scripts
 }
 
 func (s *Runner) commitDelegated(c *dispatch.Caller, jobs []*Job, d *txn.Delegated) error {
-	o := optionsFor(jobs)
+	o := optionsFor(c, jobs)
 	if !s.Delegate.Manager.AcceptsDelegated(d, c.Session.Quorum, len(o.Slots)) {
 		return errUnfit
 	}

@@ -70,7 +70,7 @@ func (s *Runner) RunBatch(c *dispatch.Caller, jobs []*Job) bool {
 func (s *Runner) transact(c *dispatch.Caller, jobs []*Job) error {
 	c.PublishCommand() // CLIENT LIST shows who waits, and who runs a script that takes long
 	defer s.register(c, jobs).pause()
-	o := optionsFor(jobs)
+	o := optionsFor(c, jobs)
 	if !s.MayMerge(jobs[0].name) {
 		o.MergeBytes = 0
 	}
@@ -94,9 +94,12 @@ func (s *Runner) transact(c *dispatch.Caller, jobs []*Job) error {
 	})
 }
 
-func optionsFor(jobs []*Job) txn.Options {
+// optionsFor returns the options of the transaction of some jobs. It is strict only if each of them is.
+func optionsFor(c *dispatch.Caller, jobs []*Job) txn.Options {
 	o := txn.Options{Workspace: true, Slots: make([]uint16, 0, len(jobs[0].slots)*len(jobs))}
+	o.Strict = true
 	for _, j := range jobs {
+		o.Strict = o.Strict && slices.ContainsFunc(j.keys, c.Keys.Env.Strict.Has)
 		o.Slots, o.MergeBytes = append(o.Slots, j.slots...), o.MergeBytes+sizeOf(j.Args[2:])
 	}
 	if len(jobs) > 1 {

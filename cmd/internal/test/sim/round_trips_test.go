@@ -62,14 +62,18 @@ func TestRoundTrips(t *testing.T) {
 			d.Fatalf(t, "unknown command %s", d.Cmd)
 		}
 		defer startWatchdog(d.Pos)()
-		simulate(t, func(t *testing.T) { table = tabulateTrips(t, d.Input) })
+		simulate(t, func(t *testing.T) { table = tabulateTrips(t, d.Input, d.HasArg("strict")) })
 		return table
 	})
 }
 
 // tabulateTrips returns a row for each line, which is a name, a colon and a request.
-func tabulateTrips(t *testing.T, lines string) string {
+func tabulateTrips(t *testing.T, lines string, isStrict bool) string {
 	three, six := newTripCluster(t, 3), newTripCluster(t, 6)
+	if isStrict {
+		three.makeAllStrict()
+		six.makeAllStrict()
+	}
 	time.Sleep(tripWarmUp)
 	var out strings.Builder
 	table := tabwriter.NewWriter(&out, 0, 0, 2, ' ', 0)
@@ -97,6 +101,13 @@ type tripCluster struct {
 	third   string        // the third owner of slot A
 	ranges  [3]ownedRange // of the slots A, B and C
 	lastTag int
+}
+
+func (c *tripCluster) makeAllStrict() {
+	client := c.connect("n1")
+	defer client.Close()
+	_, err := client.Do("CONFIG", "SET", "strict-prefixes", "{")
+	succeed(c.t, err)
 }
 
 // ownedRange is slots with the same owners.
