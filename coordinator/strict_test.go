@@ -47,7 +47,7 @@ func (r *epochRig) takeLease() {
 func (r *epochRig) rivalDraws(voters ...*node) {
 	base := r.second.holds(ticket)
 	_, delta, _, _ := base.Increment(version.Mint{Actor: vclock.Actor{ID: 99}, Time: stamp(), Now: time.Now().UnixMilli()}, 1)
-	ballot := &wire.Ballot{ID: 99, Owners: r.list(ticket).HashOwners(), Seen: base.Summarize()}
+	ballot := &wire.Ballot{ID: 99, Groups: r.list(ticket).HashGroups(), Seen: base.Summarize()}
 	for _, n := range voters {
 		voted := make(chan error, 1)
 		cells := []wire.KeyedCell{{Key: key(ticket), Cell: delta.Cell(), Ballot: ballot}}

@@ -19,8 +19,8 @@ const voteLogBytes = 32 << 20
 type Electorate interface {
 	// IsStrict reports whether a key is strict.
 	IsStrict(key []byte) bool
-	// OwnersOf returns the [wire.Ballot.Owners] of a slot. isNewOwner says that this node may still be receiving the slot.
-	OwnersOf(slot uint16) (owners uint64, isNewOwner bool)
+	// GroupsOf returns the groups of a slot's owners, or none while they are unknown. isNewOwner is as in [vote.Change].
+	GroupsOf(slot uint16) (groups wire.Groups, isNewOwner bool)
 }
 
 // SetElectorate must precede the first strict write.
@@ -31,18 +31,17 @@ func (r *Replica) isStrict(key []byte) bool {
 	return e != nil && (*e).IsStrict(key)
 }
 
-// ownersOf returns owners that no ballot names while there is no Electorate.
-func (r *Replica) ownersOf(slot uint16) (owners uint64, isNewOwner bool) {
+func (r *Replica) groupsOf(slot uint16) (groups wire.Groups, isNewOwner bool) {
 	if e := r.electorate.Load(); e != nil {
-		return (*e).OwnersOf(slot)
+		return (*e).GroupsOf(slot)
 	}
-	return 0, true
+	return nil, true
 }
 
 // ballotFor returns the ballot of an operation that has found a cell.
 func (r *Replica) ballotFor(u *Update, found *version.Cell) *wire.Ballot {
 	b := &wire.Ballot{ID: u.BallotID, IsUnconditional: !r.isStrict(u.Key.Key)}
-	if b.Owners, _ = r.ownersOf(u.Key.Slot); !b.IsUnconditional {
+	if b.Groups, _ = r.groupsOf(u.Key.Slot); !b.IsUnconditional {
 		b.Seen = found.Summarize()
 	}
 	return b
@@ -52,7 +51,7 @@ func (r *Replica) ballotFor(u *Update, found *version.Cell) *wire.Ballot {
 func (r *Replica) CheckOwners(cells []wire.KeyedCell) error {
 	for i := range cells {
 		if b := cells[i].Ballot; b != nil {
-			if owners, _ := r.ownersOf(cells[i].Key.Slot); owners != b.Owners {
+			if groups, _ := r.groupsOf(cells[i].Key.Slot); groups == nil || !b.Groups.Include(groups) {
 				return vote.ErrOtherOwners
 			}
 		}
@@ -81,13 +80,11 @@ func (g *group) mergeAndVote(key cache.Key, kc *wire.KeyedCell, merge func() err
 }
 
 func (g *group) castVote(slot uint16, c vote.Change) error {
+	_, c.IsNewOwner = g.r.groupsOf(slot)
 	if c.Ballot != nil && (c.Ballot.IsUnconditional || g.votes.Cast(c)) {
 		return nil
 	}
-	if _, isNewOwner := g.r.ownersOf(slot); !isNewOwner {
-		g.votes.Note(c)
-	}
-	if c.Ballot != nil {
+	if g.votes.Note(c); c.Ballot != nil {
 		return vote.ErrConflict
 	}
 	return nil
@@ -108,7 +105,8 @@ func (g *group) mergeOwnAndVote(u *Update, refusal *error) error {
 func (g *group) logOwnVotes(works []work) {
 	for u := range updates(works) {
 		if b := u.Ballot; b != nil && !b.IsUnconditional && u.Delta.Cell() != nil {
-			g.votes.Cast(vote.Change{Key: string(u.row.Row), Before: b.Seen.Cell(), After: u.Next, Ballot: b, Delta: u.Delta.Cell()})
+			c := vote.Change{Key: string(u.row.Row), Before: b.Seen.Cell(), After: u.Next, Ballot: b, Delta: u.Delta.Cell()}
+			_ = g.castVote(u.Key.Slot, c) // it has seen all of Before
 		}
 	}
 }

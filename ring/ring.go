@@ -1,7 +1,6 @@
 package ring
 
 import (
-	"encoding/binary"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -85,16 +84,16 @@ func (p *Preference) QuorumGroups() []Group {
 	return p.Groups
 }
 
-// HashOwners returns a hash of the QuorumGroups. Nodes that agree on those get the same one.
-func (p *Preference) HashOwners() (sum uint64) {
+// HashGroups returns a hash of each of the QuorumGroups, by which nodes can tell whether they know the same owners.
+func (p *Preference) HashGroups() (hashes []uint64) {
 	for _, g := range p.QuorumGroups() {
-		group := uint64(g.Width)
+		hash := uint64(g.Width)
 		for _, owner := range g.Owners {
-			group += xxhash.Sum64String(owner)
+			hash += xxhash.Sum64String(owner)
 		}
-		sum += xxhash.Sum64(binary.LittleEndian.AppendUint64(nil, group))
+		hashes = append(hashes, hash)
 	}
-	return sum
+	return hashes
 }
 
 // Changing reports whether the slot has pending owners, or is in a handover.

@@ -24,14 +24,14 @@ type electorate struct{ q *Quorums }
 
 func (e electorate) IsStrict(key []byte) bool { return e.q.opts.Strict.Has(key) }
 
-func (e electorate) OwnersOf(slot uint16) (owners uint64, isNewOwner bool) {
+func (e electorate) GroupsOf(slot uint16) (groups wire.Groups, isNewOwner bool) {
 	r := e.q.router.Ring()
 	if r == nil {
-		return 0, true
+		return nil, true
 	}
 	p := r.Lookup(slot)
 	lacksSelf := func(g ring.Group) bool { return !slices.Contains(g.Owners, e.q.router.Self()) }
-	return p.HashOwners(), slices.ContainsFunc(p.QuorumGroups(), lacksSelf)
+	return p.HashGroups(), slices.ContainsFunc(p.QuorumGroups(), lacksSelf)
 }
 
 // majorityOf returns a quorum that is a majority in each group of owners.
@@ -124,14 +124,14 @@ func (r *replication) noteNoVote(g *writeGroup, err error) {
 	}
 }
 
-// hasOtherBallots reports whether a group's votes are counted among other owners than its ballots name. Rule 4 also applies to this
-// node's own vote, so the ring must still have the same ones.
+// hasOtherBallots reports whether a group's ballots name owners among which its tally does not count. Rule 4 also applies to this
+// node's own vote.
 func (r *replication) hasOtherBallots(g *writeGroup) bool {
 	if !g.isStrict {
 		return false
 	}
-	owners := g.list.HashOwners()
-	namesOthers := func(kc wire.KeyedCell) bool { return kc.Ballot != nil && kc.Ballot.Owners != owners }
+	counted := wire.Groups(g.list.HashGroups())
+	namesOthers := func(kc wire.KeyedCell) bool { return kc.Ballot != nil && !counted.Include(kc.Ballot.Groups) }
 	return slices.ContainsFunc(g.cells, namesOthers) || r.q.replica.CheckOwners(g.cells) != nil
 }
 
@@ -190,7 +190,7 @@ func (q *Quorums) withCurrentBallots(cells []wire.KeyedCell) (strict []wire.Keye
 	for _, kc := range cells {
 		if kc.Ballot != nil {
 			ballot := *kc.Ballot
-			ballot.Owners, _ = electorate{q}.OwnersOf(kc.Key.Slot)
+			ballot.Groups, _ = electorate{q}.GroupsOf(kc.Key.Slot)
 			strict = append(strict, wire.KeyedCell{Key: kc.Key, Cell: kc.Cell, Ballot: &ballot})
 		}
 	}

@@ -1,6 +1,7 @@
 package vote
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -15,7 +16,7 @@ import (
 // The model has one key on four nodes, with real cells and logs. It has no leader: any node writes at any time, on what it has.
 // Copies arrive in any order, twice or never, repair goes around them, and nodes crash. Meanwhile the last node replaces the third.
 
-// The phases of that change, which a ballot names as its Owners.
+// The phases of that change.
 const (
 	oldOwners uint64 = iota
 	jointOwners
@@ -26,6 +27,8 @@ const newOwner = 3
 
 var groupsIn = [...][][]int{oldOwners: {{0, 1, 2}}, jointOwners: {{0, 1, 2}, {0, 1, newOwner}}, newOwners: {{0, 1, newOwner}}}
 
+var hashesIn = [...]wire.Groups{oldOwners: {1}, jointOwners: {1, 2}, newOwners: {2}}
+
 type modelNode struct {
 	cell  *version.Cell
 	log   *Log
@@ -34,6 +37,7 @@ type modelNode struct {
 
 type modelWrite struct {
 	ballot wire.Ballot
+	phase  uint64        // whose groups the ballot names
 	base   *version.Cell // whole, unlike the ballot's summary
 	delta  version.Mergeable
 	voters [len(groupsIn)][]int // by the phase in which it has asked them
@@ -89,7 +93,7 @@ func (m *model) write(base *version.Cell, phase uint64) *modelWrite {
 	if delta.Cell() == nil {
 		return nil
 	}
-	w := &modelWrite{ballot: wire.Ballot{ID: id, Owners: phase, Seen: base.Summarize()}, base: base, delta: delta}
+	w := &modelWrite{ballot: wire.Ballot{ID: id, Groups: hashesIn[phase], Seen: base.Summarize()}, phase: phase, base: base, delta: delta}
 	m.writes = append(m.writes, w)
 	return w
 }
@@ -97,29 +101,27 @@ func (m *model) write(base *version.Cell, phase uint64) *modelWrite {
 // deliver has a node merge a copy, and reports whether it votes.
 func (m *model) deliver(w *modelWrite, to int) bool {
 	n := &m.nodes[to]
-	c := Change{Before: n.cell, After: n.cell.Apply(w.delta).State(), Ballot: &w.ballot, Delta: w.delta.Cell()}
+	c := Change{Before: n.cell, After: n.cell.Apply(w.delta).State(), Ballot: &w.ballot, Delta: w.delta.Cell(), IsNewOwner: m.isNewOwner(to)}
 	if n.cell = c.After; m.skips != "seen" && !n.log.Cast(c) {
-		m.note(to, c)
+		n.log.Note(c)
 		return false
 	}
-	if n.phase != w.ballot.Owners && m.skips != "owners" {
+	if !w.ballot.Groups.Include(hashesIn[n.phase]) && m.skips != "owners" {
 		return false
 	}
-	w.voters[w.ballot.Owners] = append(w.voters[w.ballot.Owners], to)
+	w.voters[w.phase] = append(w.voters[w.phase], to)
 	return true
 }
 
-func (m *model) note(at int, c Change) {
-	if at != newOwner || m.nodes[at].phase == newOwners || m.skips == "transfer" {
-		m.nodes[at].log.Note(c)
-	}
+func (m *model) isNewOwner(node int) bool {
+	return node == newOwner && m.nodes[node].phase != newOwners && m.skips != "transfer"
 }
 
 func (m *model) repair(from, to int) {
 	whole, _ := m.nodes[from].cell.AsMergeable()
-	c := Change{Before: m.nodes[to].cell, After: m.nodes[to].cell.Apply(whole)}
+	c := Change{Before: m.nodes[to].cell, After: m.nodes[to].cell.Apply(whole), IsNewOwner: m.isNewOwner(to)}
 	m.nodes[to].cell = c.After
-	m.note(to, c)
+	m.nodes[to].log.Note(c)
 }
 
 // advanceRing has a node learn of the handover, or the new owner compare with it. Majorities that have been compared end the handover.
@@ -140,10 +142,13 @@ func (m *model) step() {
 	switch n, roll := &m.nodes[at], m.rng.IntN(20); {
 	case roll < 2 || len(m.writes) == 0:
 		m.write(n.cell, n.phase)
-	case roll < 12:
+	case roll < 9:
 		m.deliver(m.recentWrite(), at)
 	case roll < 13: // its writer asks for the votes again
-		m.recentWrite().ballot.Owners = n.phase
+		w := m.recentWrite()
+		w.phase, w.ballot.Groups = n.phase, hashesIn[n.phase]
+		m.deliver(w, m.rng.IntN(2))
+		m.deliver(w, 2+m.rng.IntN(2))
 	case roll < 15:
 		m.repair(m.rng.IntN(len(m.nodes)), at)
 	case roll < 16:
@@ -190,12 +195,12 @@ func (m *model) run() (int, error) {
 	return len(acknowledged), nil
 }
 
-const modelRuns = 5000
+var modelRuns = flag.Uint64("vote.runs", 5000, "how many runs of the model to check")
 
 func TestOfTwoAcknowledgedWritesOneHasSeenTheOther(t *testing.T) {
 	t.Parallel()
-	withSeveral := 0
-	for seed := range uint64(modelRuns) {
+	var withSeveral uint64
+	for seed := range *modelRuns {
 		acknowledged, err := newModel(seed).run()
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
@@ -204,7 +209,7 @@ func TestOfTwoAcknowledgedWritesOneHasSeenTheOther(t *testing.T) {
 			withSeveral++
 		}
 	}
-	if withSeveral < modelRuns/10 {
+	if withSeveral < *modelRuns/10 {
 		t.Errorf("only %d runs have two acknowledged writes", withSeveral)
 	}
 }
@@ -213,10 +218,12 @@ func TestTheModelNeedsEachRule(t *testing.T) {
 	t.Parallel()
 	for _, rule := range []string{"seen", "owners", "transfer"} {
 		var err error
-		for seed := uint64(0); seed < modelRuns && err == nil; seed++ {
+		for seed := uint64(0); seed < *modelRuns && err == nil; seed++ {
 			m := newModel(seed)
 			m.skips = rule
-			_, err = m.run()
+			if _, err = m.run(); err != nil {
+				t.Logf("without the rule %q, seed %d: %v", rule, seed, err)
+			}
 		}
 		if err == nil {
 			t.Errorf("nothing goes wrong without the rule %q", rule)
@@ -228,7 +235,7 @@ func TestTheModelNeedsEachRule(t *testing.T) {
 func TestOneLeaderGetsEveryVote(t *testing.T) {
 	t.Parallel()
 	const leader, follower = 0, 1
-	for seed := range uint64(modelRuns / 10) {
+	for seed := range *modelRuns / 10 {
 		m := newModel(seed)
 		for range 60 {
 			switch roll := m.rng.IntN(8); {

@@ -19,6 +19,8 @@ var (
 type Change struct {
 	Key           string
 	Before, After *version.Cell
+	// IsNewOwner says that the owner is not in every group of the slot's owners, and so may have yet to compare with the others.
+	IsNewOwner bool
 
 	// Of a strict write.
 	Ballot *wire.Ballot
@@ -31,13 +33,17 @@ func (l *Log) Cast(c Change) bool {
 	if !l.isInOrder(c, write) {
 		return false
 	}
-	l.add(c, &voted{id: c.Ballot.ID, seen: encode(c.Ballot.Seen.Cell()), write: encode(write)})
+	v := &voted{id: c.Ballot.ID, seen: encode(c.Ballot.Seen.Cell()), write: encode(write)}
+	if c.IsNewOwner {
+		v.onlyFor = c.Ballot.Groups
+	}
+	l.add(c, v)
 	return true
 }
 
-// Note logs a change without a vote. A new owner must not call it (rule 5).
+// Note logs a change without a vote. That of a new owner leaves a gap instead (rule 5).
 func (l *Log) Note(c Change) {
-	if c.Before.Digest() != c.After.Digest() {
+	if !c.IsNewOwner && c.Before.Digest() != c.After.Digest() {
 		l.add(c, nil)
 	}
 }
@@ -50,7 +56,7 @@ func (l *Log) isInOrder(c Change, write *version.Cell) bool {
 	}
 	for e := range l.backward(c.Key) {
 		isGap := e.after != state.Digest() // some change is not logged, and may have had a vote
-		if isGap || e.voted != nil && !e.voted.isOrderedWith(c.Ballot, write) {
+		if isGap || e.voted != nil && !e.voted.mayBePassedBy(c.Ballot, write) {
 			return false
 		}
 		if state = e.before.decode(); seen.Includes(state) {
@@ -64,6 +70,12 @@ func (l *Log) isInOrder(c Change, write *version.Cell) bool {
 type voted struct {
 	id          uint64
 	seen, write summary
+	onlyFor     wire.Groups // the groups of its ballot, at a new owner (rule 5)
+}
+
+// mayBePassedBy reports whether the vote on another write may go by the state before this one.
+func (v *voted) mayBePassedBy(b *wire.Ballot, write *version.Cell) bool {
+	return b.Groups.Include(v.onlyFor) && v.isOrderedWith(b, write)
 }
 
 // isOrderedWith reports whether another write is the same, or one of the two has seen the other.

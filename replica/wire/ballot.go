@@ -13,16 +13,24 @@ import (
 //
 // A KindApply request may end with ballots instead of bases:
 //
-//	ballots  ballotsMarker, and for each cell: form 1, and unless it is noBallot: id 8, owners 8, bytes summary
+//	ballots  ballotsMarker, and for each cell: form 1, and unless it is noBallot: id 8, n, n × group 8, bytes summary
 type Ballot struct {
 	// ID is shared by the writes of one batch or transaction to the key, and by all their copies.
 	ID uint64
-	// Owners identifies the slot's owners, among whom the votes are counted.
-	Owners uint64
+	// Groups are the groups of the slot's owners, in each of which the write needs a majority.
+	Groups Groups
 	// Seen is what the writer had of the key.
 	Seen version.Summary
 	// IsUnconditional marks an ordinary key in a strict transaction. Its write gets the vote whatever it has seen.
 	IsUnconditional bool
+}
+
+// Groups are the hashes of some groups of owners. A slot has one group, except during a handover.
+type Groups []uint64
+
+// Include reports whether g has each of some other groups.
+func (g Groups) Include(others Groups) bool {
+	return !slices.ContainsFunc(others, func(other uint64) bool { return !slices.Contains(g, other) })
 }
 
 // ballotsMarker is no form of a [Base].
@@ -44,7 +52,7 @@ func (b *Ballot) Size() int {
 	if b == nil {
 		return 0
 	}
-	return 1 + 8 + 8 + binary.MaxVarintLen32 + len(b.Seen.Cell().Bytes())
+	return 1 + 8 + 2*binary.MaxVarintLen32 + 8*len(b.Groups) + len(b.Seen.Cell().Bytes())
 }
 
 // AppendBallots appends the ballots of cells to their KindApply request, if they have any.
@@ -69,7 +77,7 @@ func (b *Ballot) append(dst []byte) []byte {
 		dst = append(dst, conditionalBallot)
 	}
 	dst = binary.LittleEndian.AppendUint64(dst, b.ID)
-	dst = binary.LittleEndian.AppendUint64(dst, b.Owners)
+	dst = appendList(dst, b.Groups, func(dst []byte, group *uint64) []byte { return binary.LittleEndian.AppendUint64(dst, *group) })
 	return codec.AppendBytes(dst, b.Seen.Cell().Bytes())
 }
 
@@ -81,7 +89,10 @@ func (r *reader) ballots(cells []KeyedCell) {
 		if r.Check(form <= unconditionalBallot); form == noBallot {
 			continue
 		}
-		b := &Ballot{ID: r.Uint64(), Owners: r.Uint64(), IsUnconditional: form == unconditionalBallot}
+		b := &Ballot{ID: r.Uint64(), IsUnconditional: form == unconditionalBallot}
+		for range r.Count(8) {
+			b.Groups = append(b.Groups, r.Uint64())
+		}
 		cell, err := version.DecodeCell(r.Bytes())
 		seen, isSummary := cell.AsSummary()
 		r.Check(err == nil && isSummary)
