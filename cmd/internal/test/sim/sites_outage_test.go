@@ -234,6 +234,7 @@ func TestSitesThree(t *testing.T) {
 		s.want("eu1", "INCR ticket", "(integer) 1")
 		time.Sleep(quiet)
 		s.want("us1", "DCLUSTER SITE HOME us DATABASES 0", "All sites refuse")
+		time.Sleep(wanDelay / 4) // before ap hears of that move, but not in its millisecond, where chance would order the two
 		s.want("ap1", "DCLUSTER SITE HOME ap DATABASES 0", "All sites refuse")
 		tickets, home := 1, ""
 		for range 200 {
