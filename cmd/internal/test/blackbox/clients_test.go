@@ -3,6 +3,7 @@ package blackbox
 import (
 	"context"
 	"fmt"
+	"net"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -115,7 +116,8 @@ func goClients() map[string]func(context.Context, *cluster) (int, error) {
 			return goRedisRounds(ctx, r, "go-redis:plain")
 		},
 		"go-redis cluster": func(ctx context.Context, c *cluster) (int, error) {
-			r := goredis.NewClusterClient(&goredis.ClusterOptions{Addrs: c.clusterAddrs(), MaxRedirects: 10})
+			// With its own dialer, this client does not retry a pipeline whose node refuses connections.
+			r := goredis.NewClusterClient(&goredis.ClusterOptions{Addrs: c.clusterAddrs(), MaxRedirects: 10, Dialer: new(net.Dialer).DialContext})
 			defer r.Close()
 			return goRedisRounds(ctx, r, "go-redis:cluster")
 		},
