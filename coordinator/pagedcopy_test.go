@@ -192,9 +192,12 @@ func TestPagedCopyOfWhatChanges(t *testing.T) {
 
 // interrupt runs a command at n2, whose links fail after so many messages. Another node then finishes what it has begun on some keys.
 func (r *rig) interrupt(messages int32, command func(*node) string, keys ...string) (reply string) {
-	var sent atomic.Int32
-	r.setFate(func(from, to string, _ uint8) fate {
-		return fate{loseRequest: sent.Add(1) > messages && (from == "n2" || to == "n2"), twice: true}
+	var sent, forwarded atomic.Int32
+	r.setFate(func(from, to string, kind uint8) fate {
+		// The transport never repeats a forwarded command, and its sender only repeats steps. The third one begins a removal:
+		// a duplicate would find the intent pending, and its reply could have n2 wait for itself.
+		twice := kind != peer.KindExec || forwarded.Add(1) > 3
+		return fate{loseRequest: sent.Add(1) > messages && (from == "n2" || to == "n2"), twice: twice}
 	})
 	reply = command(r.nodes["n2"])
 	r.calm()
