@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os/exec"
 	"slices"
 	"strings"
 
+	"github.com/dynaring/dynaring/cmd/internal/tools/bench/system"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -25,6 +27,14 @@ var (
 	// A PUBLISH among its writes waits for the commit record, and for the copies of the followers.
 	orderOfMessages = allowance{"CPU ms": 2.5, "median ms": 5, "mean ms": 5}
 )
+
+// releaseOf returns the release of a commit or a program. A program that was built from a commit does not tell.
+func releaseOf(name string) string {
+	if source, err := exec.Command("git", "show", name+":cmd/dynaring/VERSION").Output(); err == nil {
+		return strings.TrimSpace(string(source))
+	}
+	return system.VersionOf(name, "version")
+}
 
 // grantAllowances sets what each step may cost beside a release.
 func (s scenario) grantAllowances(release string) {

@@ -47,3 +47,10 @@ func TestOnlyWritesWithANetworkMayWaitLonger(t *testing.T) {
 		}
 	}
 }
+
+func TestACommitHasTheReleaseOfItsSource(t *testing.T) {
+	t.Parallel()
+	if got := releaseOf("a3f13ef5"); got != "0.14.0" {
+		t.Errorf("the commit of 0.14.0 has the release %q", got)
+	}
+}

@@ -12,7 +12,6 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/test/launch"
 	"github.com/dynaring/dynaring/cmd/internal/test/netlab"
 	"github.com/dynaring/dynaring/cmd/internal/tools/bench/measure"
-	"github.com/dynaring/dynaring/cmd/internal/tools/bench/system"
 )
 
 // Compare compares o.Binary with the older o.Beside, each a program or a commit. It fails if the new one is
@@ -34,7 +33,7 @@ func Compare(ctx context.Context, o measure.Options) error {
 		}
 	}
 	var findings []string
-	oldRelease := system.VersionOf(programs[0], "version")
+	oldRelease := releaseOf(o.Beside[0])
 	for _, s := range chosen {
 		s.grantAllowances(oldRelease)
 		found, err := s.compare(ctx, o, programs)
