@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Backlog lists what members have yet to receive or hand off, ignoring writes younger than age.
+// Backlog lists what members have yet to receive or hand off, ignoring writes younger than age. It also lists the members
+// that are out of service.
 func (s Status) Backlog(age time.Duration) []string {
 	out := s.siteBacklog(age)
 	say := func(m Member, format string, args ...any) {
@@ -28,6 +29,8 @@ func (s Status) Backlog(age time.Duration) []string {
 			say(m, "is down")
 		case m.Lag < 0:
 			say(m, "does not answer")
+		case m.Condition == "ejected" || m.Condition == "stalled":
+			out = append(out, m.Reason)
 		case m.Incoming > 0:
 			say(m, "has yet to take over %d slots", m.Incoming)
 		case m.Strays > 0:

@@ -25,6 +25,8 @@ func TestSettledIgnoresNewerWrites(t *testing.T) {
 		{member("coming", int64(64)), "n1 has yet to take over 64 slots"},
 		{member("lag", int64(-1)), "n1 does not answer"},
 		{member("reunions", resyncsOf("n2", 4, 1)), "n1 compares its data with n2, in case it has missed something"},
+		{member("condition", "ejected", "reason", "n1 is ejected"), "n1 is ejected"},
+		{member("condition", "stalled", "reason", "n1 has waited for its storage"), "n1 has waited for its storage"},
 		{member("state", "down"), "n1 is down"},
 		{member("seen-by", []any{[]any{"n2", "down"}}), "n1 is not seen by n2"},
 	} {
