@@ -94,22 +94,19 @@ func (s *Store) loadFormat(maxFormat int) error {
 		}
 		return s.writeFormat(maxFormat)
 	}
-	format, err := parseFormat(content)
-	if format > maxFormat {
-		return fmt.Errorf("%w: it is in format %d already, and the release that --compatible-with names reads formats up to %d; "+
-			"start without that flag, or restore a backup into a new cluster to go back", ErrFormat, format, maxFormat)
-	}
+	format, err := parseFormat(content, maxFormat)
 	s.format.Store(int32(format))
 	return err
 }
 
-// ReadFormat returns the format of a data directory, which may be in use; 0 if there is none yet.
-func ReadFormat(dir string) (int, error) {
+// ReadFormat returns the format of a data directory, which may be in use; 0 if there is none yet. It refuses the formats
+// that Open refuses with that [Options.MaxFormat].
+func ReadFormat(dir string, maxFormat int) (int, error) {
 	content, err := readMarker(vfs.Default, dir, formatFile)
 	if err != nil || content == nil {
 		return 0, err
 	}
-	return parseFormat(content)
+	return parseFormat(content, maxFormat)
 }
 
 func checkEmpty(fsys vfs.FS, dir string) error {
@@ -122,8 +119,8 @@ func checkEmpty(fsys vfs.FS, dir string) error {
 	return err
 }
 
-// parseFormat returns the format that a format file names, if this program reads it.
-func parseFormat(content []byte) (int, error) {
+// parseFormat returns the format that a format file names, if this program reads it, and it is not above maxFormat.
+func parseFormat(content []byte, maxFormat int) (int, error) {
 	number, ok := strings.CutPrefix(string(bytes.TrimSpace(content)), formatPrefix)
 	format, err := strconv.Atoi(number)
 	switch {
@@ -135,6 +132,9 @@ func parseFormat(content []byte) (int, error) {
 	case err != nil || format < formatNoHighWater || format > Format:
 		return 0, fmt.Errorf("%w: it is in format %.20s and this program reads formats %d to %d; start the version of dynaring that wrote it, or a newer one",
 			ErrFormat, number, formatNoHighWater, Format)
+	case format > maxFormat:
+		return 0, fmt.Errorf("%w: it is in format %d already, and the release that --compatible-with names reads formats up to %d; "+
+			"start without that flag, or restore a backup into a new cluster to go back", ErrFormat, format, maxFormat)
 	}
 	return format, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/settings"
 	"github.com/dynaring/dynaring/cmd/internal/node/clusterconfig"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -48,7 +49,7 @@ run the new release's check on each node.`,
 			if _, err := os.Stat(s.Node.Users.File); *skipMissing && errors.Is(err, fs.ErrNotExist) {
 				s.Node.Users.File = ""
 			}
-			err := errors.Join(s.Node.Validate(), checkUpgradedBound(s.Node), checkNewNode(s.Node))
+			err := errors.Join(s.Node.Validate(), checkDataDir(s.Node, upgrade.PreviousFormat))
 			if *skipMissing {
 				err = withoutMissingFiles(err)
 			}
@@ -60,30 +61,28 @@ run the new release's check on each node.`,
 	}
 }
 
-// checkUpgradedBound predicts [clusterconfig.ErrChooseBound] from the format of the data directory.
-// It cannot see whether the cluster has a max-data already, so it asks for the choice then too.
-func checkUpgradedBound(c config.Config) error {
-	c, err := c.Complete()
-	if err != nil || !c.HasOnlyMaxmemory() {
-		return nil // Validate reports the error
-	}
-	format, err := storage.ReadFormat(c.DataDir)
-	if format != 0 && clusterconfig.PredatesMaxmemory(format) {
-		return clusterconfig.ErrChooseBound
-	}
-	return err
-}
-
-// checkNewNode reports what a node refuses only while it has no data directory.
-func checkNewNode(c config.Config) error {
+// checkDataDir reports what serve refuses because of the format of the data directory, or because there is none yet.
+// previousFormat is the newest format under --compatible-with.
+func checkDataDir(c config.Config, previousFormat int) error {
 	c, err := c.Complete()
 	if err != nil {
 		return nil // Validate reports the error
 	}
-	if format, err := storage.ReadFormat(c.DataDir); err != nil || format != 0 {
-		return nil
+	maxFormat := storage.Format
+	if c.HoldsUpgrade() {
+		maxFormat = previousFormat
 	}
-	return c.Users.ValidateForNewNode()
+	switch format, err := storage.ReadFormat(c.DataDir, maxFormat); {
+	case errors.Is(err, fs.ErrPermission) && !c.HoldsUpgrade() && !c.HasOnlyMaxmemory():
+		return nil // the node may run as another user, and no setting depends on the format
+	case err != nil:
+		return fmt.Errorf("data directory %s: %w", c.DataDir, err)
+	case format == 0:
+		return c.Users.ValidateForNewNode()
+	case c.HasOnlyMaxmemory() && clusterconfig.PredatesMaxmemory(format):
+		return clusterconfig.ErrChooseBound // also if the cluster has a max-data already, which the format does not show
+	}
+	return nil
 }
 
 // withoutMissingFiles returns those of some joined errors that have another cause than a missing file.
