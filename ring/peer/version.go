@@ -105,7 +105,12 @@ func DescribeVersionMismatch(a string, speaks Range, b string, speaksToo Range) 
 	if speaks.Newest > speaksToo.Newest {
 		a, speaks, b, speaksToo = b, speaksToo, a, speaks
 	}
-	return fmt.Sprintf("%s speaks protocol version %v, %s speaks %v: upgrade %s one release at a time, until they have one in common", a, speaks, b, speaksToo, a)
+	step := "upgrade " + a + " one release at a time, until they have one in common"
+	// A node that holds an upgrade speaks a single version, but so does one whose cluster requires its newest.
+	if speaks.Oldest == speaks.Newest && speaks.Newest+1 == speaksToo.Oldest {
+		step = "restart " + a + " without --compatible-with, or upgrade it if it has no such flag"
+	}
+	return fmt.Sprintf("%s speaks protocol version %v, %s speaks %v: %s", a, speaks, b, speaksToo, step)
 }
 
 // incompatibility returns the advice in err if two nodes have no version in common or refuse

@@ -61,14 +61,22 @@ func TestVersionNegotiation(t *testing.T) {
 			!errors.Is(dial, ErrWrongVersion) || !errors.Is(accept, ErrWrongVersion) {
 			t.Fatalf("the dialler is told %v, the acceptor %v", dial, accept)
 		}
-		older := "b"
-		if a.Speaks.Newest < b.Speaks.Newest {
-			older = "a"
-		}
-		if !strings.Contains(toDialler.Detail, "upgrade "+older+" one release at a time") {
-			t.Fatalf("%s is not told to upgrade: %s", older, toDialler.Detail)
+		if want := DescribeVersionMismatch("a", a.Speaks, "b", b.Speaks); toDialler.Detail != want {
+			t.Fatalf("both are told %q, want %q", toDialler.Detail, want)
 		}
 	})
+}
+
+// The advice names the older node, and its next step.
+func TestVersionMismatchNamesTheStep(t *testing.T) {
+	const upgrade, finish = ": upgrade old one release at a time", ": restart old without --compatible-with"
+	newer := Range{10, 11}
+	for older, want := range map[Range]string{{8, 9}: upgrade, {8, 8}: upgrade, {4, 7}: upgrade, {9, 9}: finish} {
+		got := DescribeVersionMismatch("old", older, "new", newer)
+		if !strings.Contains(got, want) || got != DescribeVersionMismatch("new", newer, "old", older) {
+			t.Errorf("beside %v: %q, want %q from both ends", older, got, want)
+		}
+	}
 }
 
 // A node of the first version sends no range: its hello is the same as ever.

@@ -139,8 +139,8 @@ func (c *check) askMembers(s *Startup, dir dirState) (answered bool, err error) 
 func checkVersions(p *peer.Peers) error {
 	for _, s := range p.Stats() {
 		if s.OtherVersion {
-			return fmt.Errorf("this release cannot run beside member %s (%s). The data directory is unchanged: start the old release again, "+
-				"and first upgrade all members to %s, without --compatible-with; or stop all members, and then start them with this release", s.Name, s.Incompatible, peer.OldestRelease)
+			return fmt.Errorf("this release cannot run beside member %s. The data directory is unchanged: start the old release again, "+
+				"and first upgrade all members to %s, without --compatible-with; or stop all members, and then start them with this release (%s)", s.Name, peer.OldestRelease, s.Incompatible)
 		}
 	}
 	return nil

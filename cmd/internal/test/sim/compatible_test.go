@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -94,7 +95,8 @@ func TestCompatibleWithBesideTooOldMember(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		c.mustFault(t, "stop n1")
 		flag, c.Node("n1").speaks = upgrade.PreviousRelease, peer.Range{}
-		if err := c.Start("n1"); err == nil || !strings.Contains(err.Error(), "cannot run beside member n2") {
+		refusal := regexp.MustCompile("cannot run beside member n2.* start the old release again.* restart n2 without --compatible-with")
+		if err := c.Start("n1"); err == nil || !refusal.MatchString(err.Error()) {
 			t.Errorf("the start beside n2: %v", err)
 		}
 	})
