@@ -69,7 +69,7 @@ func TestOverload(t *testing.T) {
 			t.Errorf("it took %v: that is not overload", took)
 		}
 		for _, n := range r.nodes {
-			if s := n.Stats(); s.TimesDegraded+s.Uncertain+s.NoQuorum > 0 {
+			if s := n.Stats(); s.TimesDegraded+s.Uncertain > 0 {
 				t.Errorf("%s: %+v", n.name, s)
 			}
 		}

@@ -9,7 +9,6 @@ type Stats struct {
 	Reads     uint64                        // keys read
 	Diverged  [quorum.SiblingBuckets]uint64 // of those, keys with 2, 3, and 4 or more siblings
 	Writes    uint64                        // operations given to the local replica
-	NoQuorum  uint64                        // groups of a batch that found too few nodes
 	Uncertain uint64                        // operations that ended in *route.UncertainError
 	Hedges    uint64                        // hedged reads: further owners asked because one was late
 
@@ -58,7 +57,6 @@ func (c *Coordinator) Stats() Stats {
 	s := Stats{
 		Reads:           q.Reads.Load(),
 		Writes:          q.Writes.Load(),
-		NoQuorum:        r.NoQuorum.Load() + q.NoQuorum.Load() + f.NoQuorum.Load(),
 		Uncertain:       q.Uncertain.Load() + f.Uncertain.Load(),
 		Hedges:          q.Hedges.Load() + f.Hedges.Load(),
 		LeasedReads:     q.LeasedReads.Load(),

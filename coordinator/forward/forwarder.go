@@ -22,7 +22,7 @@ type Options struct {
 
 // Counters count events since New. coordinator.Stats describes each of them.
 type Counters struct {
-	NoQuorum, Uncertain, Hedges               atomic.Uint64
+	Uncertain, Hedges                         atomic.Uint64
 	Forwarded, Rerouted, Served, ServeRefused atomic.Uint64
 }
 

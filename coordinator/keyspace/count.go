@@ -239,7 +239,6 @@ func (k *counter) blocks(ranges []ring.Range, size int) (out []block, err error)
 			hi = int(spanEnd(k.v.Ring, uint16(lo), r.Hi))
 			owners, need := k.sc.countingOwners(k.v, k.quorum.R, uint16(lo), k.failed)
 			if len(owners) < need {
-				k.sc.quorums.Counters.NoQuorum.Add(1)
 				missed := &route.NoQuorumError{Op: route.OpCount, Need: need, Got: len(owners), Slots: []ring.Range{{Lo: uint16(lo), Hi: uint16(hi)}}}
 				k.sc.addUnreachable(missed, k.v, k.quorum.R, ranges, k.failed)
 				return nil, missed

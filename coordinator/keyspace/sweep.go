@@ -62,7 +62,6 @@ func (sc *Scanner) CheckSweep(r int, in []ring.Range) error {
 	if sc.addUnreachable(missed, &v, r, orAllSlots(in), nil); len(missed.Slots) == 0 {
 		return nil
 	}
-	sc.quorums.Counters.NoQuorum.Add(1)
 	return missed
 }
 

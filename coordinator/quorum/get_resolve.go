@@ -69,9 +69,6 @@ func (d *readDriver) resolveGroup(g *readGroup) {
 		}
 		d.keepLeadersOrder(g)
 	}
-	if resolve(ofGroup) == failWithoutQuorum {
-		d.q.Counters.NoQuorum.Add(1)
-	}
 	for at, n := range g.items {
 		it, e := &d.items[n], ofGroup
 		e.lacksOwners = it.strict && g.ownerVotes() < g.tally.need
@@ -91,7 +88,6 @@ func (d *readDriver) resolveGroup(g *readGroup) {
 		case failWithoutQuorum:
 			it.err = &route.NoQuorumError{Op: route.OpRead, Need: g.tally.need, Got: g.tally.reportedVotes(), Strict: d.isForStrictKey(it)}
 		case failWithoutOwners:
-			d.q.Counters.NoQuorum.Add(1)
 			it.err = &route.NoQuorumError{Op: route.OpRead, Need: g.tally.need, Got: g.ownerVotes(), Strict: d.isForStrictKey(it)}
 		case failToMerge:
 			it.err = fmt.Errorf("%s: %w", peers.notMergeable, version.ErrNotMergeable)
@@ -134,7 +130,6 @@ func (d *readDriver) answerItem(g *readGroup, at int, newer version.Mergeable, s
 	withHints, _ := it.withHints.AsMergeable() // it is whole, or nil
 	it.cell = it.local.Apply(withHints).Apply(newer)
 	if it.cell.IsBlank() && !g.ownerAnswered() {
-		d.q.Counters.NoQuorum.Add(1)
 		it.err = &route.NoQuorumError{Op: route.OpRead, Need: g.tally.need, Unknown: true}
 	}
 	if !same || it.withHints != nil {

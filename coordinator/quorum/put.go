@@ -146,7 +146,6 @@ func (b *batch) finish(ctx context.Context, again restamps) {
 }
 
 func (q *Quorums) noQuorum(w *Write, need, got int) error {
-	q.Counters.NoQuorum.Add(1)
 	err := &route.NoQuorumError{Op: route.OpWrite, Need: need, Got: got, Strict: w.Strict}
 	if w.Mode == ReadOnly { // the error must not speak of a write
 		err.Op = route.OpTransaction

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"bytes"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -111,6 +112,14 @@ func (s *Server) Stats() stats.Snapshot {
 	all.Tracking, all.Tracked, all.Items, all.Prefixes = s.Tracker.Sizes()
 	all.Denied = s.Denials.Counts()
 	return all
+}
+
+// CountErrorReply counts an error that a client gets. Only here is a refusal counted once, however often its command was tried.
+func (s *Server) CountErrorReply(reply []byte) {
+	s.Errors.Add(reply)
+	if bytes.HasPrefix(reply, []byte("-NOQUORUM ")) {
+		s.Counters.NoQuorum.Add(1)
+	}
 }
 
 // ResetStats sets all counts to 0, those of single commands too.

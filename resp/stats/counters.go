@@ -8,6 +8,7 @@ type Snapshot struct {
 	Clients               int64 // connected now
 	Waiting               int64 // of them, blocked on a key or paused
 	Commands, Errors      int64 // carried out for clients; answered with an error
+	NoQuorum              int64 // of those errors, the replies with the code NOQUORUM
 	Hits, Misses          int64 // keys that reads found; keys that they did not find
 	Evicted               int64 // keys, in the slots that this node leads
 	BytesIn, BytesOut     int64
@@ -32,6 +33,7 @@ type Counters struct {
 	Connections, Rejected atomic.Int64
 	Clients, Waiting      atomic.Int64
 	Commands, Errors      atomic.Int64
+	NoQuorum              atomic.Int64
 	Hits, Misses          atomic.Int64
 	Evicted               atomic.Int64
 	BytesIn, BytesOut     atomic.Int64
@@ -47,7 +49,7 @@ type Counters struct {
 func (c *Counters) Reset() {
 	for _, n := range []*atomic.Int64{
 		&c.Connections, &c.Rejected, &c.Commands, &c.Errors, &c.Hits, &c.Misses, &c.BytesIn, &c.BytesOut, &c.Reads, &c.Writes,
-		&c.CutOff, &c.MemoryRefusals, &c.Evicted,
+		&c.CutOff, &c.MemoryRefusals, &c.Evicted, &c.NoQuorum,
 	} {
 		n.Store(0)
 	}
@@ -79,7 +81,7 @@ func (c *Counters) Snapshot(now int64) Snapshot {
 	commands, in, out := c.rates.perSecond(c, now)
 	return Snapshot{
 		Connections: c.Connections.Load(), Rejected: c.Rejected.Load(), Clients: c.Clients.Load(), Waiting: c.Waiting.Load(),
-		Commands: c.Commands.Load(), Errors: c.Errors.Load(),
+		Commands: c.Commands.Load(), Errors: c.Errors.Load(), NoQuorum: c.NoQuorum.Load(),
 		Hits: c.Hits.Load(), Misses: c.Misses.Load(), Evicted: c.Evicted.Load(),
 		BytesIn: c.BytesIn.Load(), BytesOut: c.BytesOut.Load(), Reads: c.Reads.Load(), Writes: c.Writes.Load(), Unread: c.Unread.Load(),
 		CutOff: c.CutOff.Load(), MemoryRefusals: c.MemoryRefusals.Load(),

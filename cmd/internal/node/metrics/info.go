@@ -29,7 +29,7 @@ func (m *Collector) Info() []admin.Section {
 		field("members_alive", alive),
 		field("forwarded", stats.Forwarded),
 		field("read_repairs", stats.RepairsDone),
-		field("noquorum", stats.NoQuorum),
+		field("noquorum", m.RESPStats().NoQuorum),
 		field("uncertain", stats.Uncertain),
 		field("hints_sent", stats.HintsSent),
 		field("stand_ins", stats.FallbackWrites),
