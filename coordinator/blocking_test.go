@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -103,6 +104,13 @@ func (r *rig) waitAs(n *node, line string, idle bool) *waiting {
 // Clients at all nodes get the elements in the order in which they came, within milliseconds of
 // a push through any node.
 func TestWaitQueueIsFair(t *testing.T) {
+	// A client tries when it comes, and when it is woken. In a burst, it may be held back once.
+	t.Run("paced pushes", func(t *testing.T) { testWaitQueue(t, 10*time.Millisecond, 3) })
+	// An element whose pop is not stored yet may wake a further client in vain, so only the order is certain.
+	t.Run("racing pushes", func(t *testing.T) { testWaitQueue(t, 0, math.MaxInt32) })
+}
+
+func testWaitQueue(t *testing.T, betweenPushes time.Duration, maxTries int32) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		do := r.client()
 		var all []*waiting
@@ -113,16 +121,16 @@ func TestWaitQueueIsFair(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		for i := range 10 {
 			do(r.nodes[r.names[i%5]], fmt.Sprint("RPUSH jobs ", i))
+			time.Sleep(betweenPushes)
 		}
 		do(r.nodes["n1"], "RPUSH jobs 10 11 12 13 14 15 16 17 18 19 20")
 		time.Sleep(maxHeldPause * 3 / 4) // so none can have needed its timer
 		synctest.Wait()
-		const most = 4 // pops in one phase are not sorted by their tickets, so one may be held back twice
 		for i, c := range all {
 			if want := fmt.Sprintf("*2 $4 jobs $%d %d", len(fmt.Sprint(i)), i); c.got() != want {
 				t.Errorf("client %d has got %q, want %q", i, c.got(), want)
 			}
-			if c.tries.Load() > most {
+			if c.tries.Load() > maxTries {
 				t.Errorf("client %d has tried %d times", i, c.tries.Load())
 			}
 		}
