@@ -1,6 +1,7 @@
 package goclient
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/test/launch"
 	"github.com/dynaring/dynaring/cmd/internal/test/netlab"
+	"github.com/dynaring/dynaring/siblings"
 )
 
 // TestPartition parts five nodes into two and three, each side with its own clients. The cart's
@@ -26,8 +28,11 @@ func TestPartition(t *testing.T) {
 	}
 	key := "tally:" + c.nameOwnedBy(t, "tally:", "n3", "n4", "n5")
 	customer := c.nameOwnedBy(t, "cart:", "n3", "n4", "n5")
+	smallItem, largeItem := c.nameOwnedBy(t, "stock:", "n1", "n2", "n3"), c.nameOwnedBy(t, "stock:", "n1", "n4", "n5")
 	run(smallShop, "", "put", customer, "milk 1")
 	run(smallShop, "", "put", customer, "tea 1")
+	run(smallShop, "", "supply", smallItem, 1)
+	run(smallShop, "", "supply", largeItem, 1)
 
 	lab.Between(lab.Hosts[:2], lab.Hosts[2:5], netlab.Condition{Cut: true})
 	eventually(t, "the small side is not ready", func() error { return small.checkProbe("/ready", http.StatusServiceUnavailable) })
@@ -56,6 +61,17 @@ func TestPartition(t *testing.T) {
 	run(largeShop, "", "put", customer, "eggs 6")
 	run(largeShop, "", "remove", customer, "tea")
 
+	// Each item is sold on the side that has two of its owners, although both sides have one.
+	run(smallShop, "o1 is confirmed", "checkout bob o1", smallItem+"=1")
+	run(largeShop, "! NOQUORUM", "checkout eve o2", smallItem+"=1")
+	run(largeShop, "o3 is confirmed", "checkout eve o3", largeItem+"=1")
+	run(smallShop, "! NOQUORUM", "checkout bob o4", largeItem+"=1")
+	for name, client := range smallClients {
+		if _, err := newStore(client).UpdateExclusive(t.Context(), "stock:{stock:"+largeItem+"}", count("a")); err == nil || errors.Is(err, siblings.ErrUncertain) {
+			t.Errorf("%s should be refused on the side with one owner, and gets %v", name, err)
+		}
+	}
+
 	lab.Heal()
 	c.awaitMembers(t)
 	for name, client := range c.clients(t) {
@@ -68,6 +84,9 @@ func TestPartition(t *testing.T) {
 	}
 	run(smallShop, "bread=2\neggs=6", "show", customer)
 	run(largeShop, "bread=2\neggs=6", "show", customer)
+	run(largeShop, "! sold out", "checkout eve o2", smallItem+"=1")
+	run(smallShop, "! sold out", "checkout bob o4", largeItem+"=1")
+	run(largeShop, "o1 is confirmed", "checkout bob o1", smallItem+"=1")
 }
 
 // checkProbe returns nil if a probe of the first node has a status.

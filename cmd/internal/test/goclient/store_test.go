@@ -77,6 +77,7 @@ func TestThreeNodes(t *testing.T) {
 		eventually(t, name+" connects", func() error { return client.Ping(t.Context()).Err() })
 		t.Run(name+"/concurrent writes", func(t *testing.T) { testConcurrentWrites(t, client) })
 		t.Run(name+"/expiry", func(t *testing.T) { testExpiry(t, client) })
+		t.Run(name+"/strict key", func(t *testing.T) { testStrictKey(t, client) })
 		t.Run(name+"/lost reply", func(t *testing.T) { testLostReply(t, client, p) })
 		if client, ok := client.(*redis.ClusterClient); ok {
 			t.Run(name+"/redirects", func(t *testing.T) { testRedirects(t, c, client, p) })
@@ -128,6 +129,20 @@ func testExpiry(t *testing.T, client redis.UniversalClient) {
 			}
 		}
 	}
+}
+
+func testStrictKey(t *testing.T, client redis.UniversalClient) {
+	s, key := newStore(client), "stock:"+t.Name()
+	mustUpdate(t, store.UpdateExclusive, s, key, count("a"))
+	_, err := s.Update(t.Context(), key, count("b"))
+	for _, err := range []error{err, s.Delete(t.Context(), key)} {
+		if !errors.Is(err, siblings.ErrStrictKey) || errors.Is(err, siblings.ErrUncertain) {
+			t.Errorf("got %v, want ErrStrictKey", err)
+		}
+	}
+	wantTally(t, s, key, tally{"a": 1})
+	mustUpdate(t, store.UpdateExclusive, s, key, deleteKey)
+	wantTally(t, s, key, nil)
 }
 
 func testLostReply(t *testing.T, client redis.UniversalClient, p *proxy) {
