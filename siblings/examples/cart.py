@@ -23,7 +23,7 @@ USAGE = """usage:
   cart.py remove CUSTOMER ITEM
   cart.py show CUSTOMER
   cart.py supply ITEM TOTAL
-  cart.py checkout CUSTOMER ORDER ITEM=QUANTITY..."""
+  cart.py checkout CUSTOMER ORDER ITEM=QUANTITY [ITEM=QUANTITY ...]"""
 
 # All times are in milliseconds.
 DAY = 24 * 3600 * 1000

@@ -6,7 +6,7 @@
 //	cart remove CUSTOMER ITEM
 //	cart show CUSTOMER
 //	cart supply ITEM TOTAL
-//	cart checkout CUSTOMER ORDER ITEM=QUANTITY...
+//	cart checkout CUSTOMER ORDER ITEM=QUANTITY [ITEM=QUANTITY ...]
 //
 // It connects to REDIS_URL, by default redis://127.0.0.1:7001. The cluster needs the strict prefix "stock:".
 // Every command is idempotent, so it can be repeated after any error.

@@ -19,7 +19,7 @@ var errUsage = errors.New(`usage:
   cart remove CUSTOMER ITEM
   cart show CUSTOMER
   cart supply ITEM TOTAL
-  cart checkout CUSTOMER ORDER ITEM=QUANTITY...`)
+  cart checkout CUSTOMER ORDER ITEM=QUANTITY [ITEM=QUANTITY ...]`)
 
 func main() {
 	if err := run(context.Background(), os.Args[1:]); err != nil {
