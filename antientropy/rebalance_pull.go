@@ -66,7 +66,7 @@ func sourcesForWidth(width, w int) int { return max(1, width-min(w, width)+1) }
 
 // enoughSources reports whether these particular owners cover every acknowledged write, in each
 // group of owners. That may take fewer than sourcesNeeded, which holds for any choice of
-// owners.
+// owners. A strict write may have only a majority, whatever this node's W is (invariant: strict keys).
 func enoughSources(p *ring.Preference, w int, owners []string) bool {
 	for _, g := range p.QuorumGroups() {
 		n := 0
@@ -75,7 +75,7 @@ func enoughSources(p *ring.Preference, w int, owners []string) bool {
 				n++
 			}
 		}
-		if n < min(len(g.Owners), sourcesForWidth(g.Width, w)) {
+		if n < min(len(g.Owners), sourcesForWidth(g.Width, min(w, g.Width/2+1))) {
 			return false
 		}
 	}

@@ -51,7 +51,7 @@ func TestSourcesInEachGroup(t *testing.T) {
 		{[]string{"b", "c", "d", "e"}, 2, true},
 		{[]string{"a", "b", "c"}, 2, false},
 		{[]string{"b", "d"}, 2, false},
-		{[]string{"a"}, 3, true},
+		{[]string{"a"}, 3, false}, // a strict write takes only a majority, at a node with another W
 		{[]string{"a", "b", "c", "d"}, 1, false},
 	} {
 		if got := enoughSources(p, tc.w, tc.owners); got != tc.want {

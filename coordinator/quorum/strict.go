@@ -43,6 +43,14 @@ func majorityOf(p *ring.Preference) int {
 	return width/2 + 1
 }
 
+// StrictMajority returns how many owners a write of a strict key needs in a ring; 0: no key is strict.
+func (q *Quorums) StrictMajority(r *ring.Ring) int {
+	if !q.opts.Strict.Any() {
+		return 0
+	}
+	return majorityOf(r.Lookup(0))
+}
+
 // quorumOf returns the quorum of a write, as the setting is now. What has committed already needs no votes.
 func (q *Quorums) quorumOf(w *Write) route.Quorum {
 	asked := w.Quorum
@@ -65,12 +73,11 @@ func (b *batch) markStrict() {
 	}
 }
 
-// writeQuorum returns how many nodes have to store a write. A new owner compares with as few old ones as the nodes' own W allows, so a
-// client cannot lower that for a strict write.
+// writeQuorum returns how many nodes have to store a write.
 func (q *Quorums) writeQuorum(asked route.Quorum, p *ring.Preference) int {
 	need := q.router.WriteQuorum(asked.W, p.Width)
 	if asked.Strict {
-		return max(need, q.router.WriteQuorum(0, p.Width), majorityOf(p))
+		return max(need, majorityOf(p))
 	}
 	return need
 }
