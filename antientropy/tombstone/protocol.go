@@ -184,7 +184,9 @@ func (c *Collector) dropOnOwners(ctx context.Context, r *ring.Ring, cells []cand
 	// write that has not seen it.
 	others := slices.DeleteFunc(slices.Collect(maps.Keys(byOwner)), func(owner string) bool { return owner == c.opts.Self })
 	failed := forEachNode(slices.Values(others), drop)
-	maps.Copy(failed, forEachNode(slices.Values([]string{c.opts.Self}), drop))
+	if len(failed) == 0 {
+		failed = forEachNode(slices.Values([]string{c.opts.Self}), drop)
+	}
 	if c.job.RecordSlots(slots, failed.orNil()) != nil {
 		c.scanner.retryLater(cells, c.store.Uptime())
 		return failed
