@@ -15,10 +15,12 @@ import (
 
 // atomicBatchLen returns how many calls, from the first on, are an atomic batch; 1 if they are none. A batch of a client's
 // reads ends with its command, so that reads of one key need not go to the leader.
-func atomicBatchLen(calls []command.Call, where placement) (n int) {
+func (p *Pipeline) atomicBatchLen(calls []command.Call, where placement) (n int) {
 	oneCommand := where == byClass && calls[0].Class == command.Reading && calls[0].Merge != command.MergeNone
-	for n = 1; n < len(calls) && calls[n].Err == nil && sameAtomicBatch(&calls[0], &calls[n]) && (calls[n].Continues || !oneCommand); {
-		n++
+	for n = 1; n < len(calls) && calls[n].Err == nil && sameAtomicBatch(&calls[0], &calls[n]); n++ {
+		if !calls[n].Continues && (oneCommand || p.hasStrictKey(calls[n:]) != p.hasStrictKey(calls)) {
+			break
+		}
 	}
 	return n
 }
@@ -32,6 +34,7 @@ func sameAtomicBatch(a, b *command.Call) bool {
 // A command with one key, such as DPUT, is a batch of one call, which takes no transaction.
 func (p *Pipeline) routeAtomicBatch(calls []command.Call, where placement) {
 	at, writes := spot{isAtomic: len(calls) > 1 || p.readsAtLeader, ordered: p.isOrdered(&calls[0])}, calls[0].Class != command.Reading
+	at.isStrict = p.hasStrictKey(calls)
 	var err error
 	if at.isAtomic && writes && where != here { // it is forwarded as a transaction
 		at.group = groupCommit

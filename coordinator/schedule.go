@@ -49,7 +49,7 @@ func (p *Pipeline) schedule(where placement, transactions []plan.Transaction) {
 		if rest := p.Calls[len(p.spots):]; rest[0].Err != nil {
 			p.spots = append(p.spots, spot{done: true})
 		} else {
-			p.routeAtomicBatch(rest[:atomicBatchLen(rest, where)], where)
+			p.routeAtomicBatch(rest[:p.atomicBatchLen(rest, where)], where)
 		}
 	}
 	if len(transactions) == 0 && p.needsNoOrder(where) {
@@ -93,6 +93,9 @@ func (p *Pipeline) planWaves(where placement, transactions []plan.Transaction, f
 	for i := range p.Calls {
 		c, at := &p.Calls[i], &p.spots[i]
 		d := plan.Call{Slot: c.Key.Slot, Writes: c.Class != command.Reading || at.amongWrites, Continues: c.Continues, Attached: at.attached, Failed: at.done, Group: at.group}
+		if at.isStrict && d.Writes { // strict writes travel in copies of their own, so the others on their slot get other waves
+			d.Group = ^at.group
+		}
 		if !at.done { // else it may have no row
 			d.ReleaseBarrier, d.Leaderless, d.Updates = c.ReleaseBarrier, c.Since == spec.Own && !c.Conditional, c.Class == command.RMW
 		}

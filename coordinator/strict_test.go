@@ -1,11 +1,14 @@
 package coordinator
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/strict"
 	"github.com/dynaring/dynaring/coordinator/txn/receipt"
@@ -44,16 +47,22 @@ func (r *epochRig) takeLease() {
 }
 
 // rivalDraws has a second leader increment the ticket with the votes of some owners, unnoticed by all others.
-func (r *epochRig) rivalDraws(voters ...*node) {
+func (r *epochRig) rivalDraws(voters ...*node) { r.wantVotes(r.strictIncrement(), voters...) }
+
+// strictIncrement returns another leader's increment of the ticket.
+func (r *epochRig) strictIncrement() wire.KeyedCell {
 	base := r.second.holds(ticket)
 	_, delta, _, _ := base.Increment(version.Mint{Actor: vclock.Actor{ID: 99}, Time: stamp(), Now: time.Now().UnixMilli()}, 1)
 	ballot := &wire.Ballot{ID: 99, Groups: r.list(ticket).HashGroups(), Seen: base.Summarize()}
+	return wire.KeyedCell{Key: key(ticket), Cell: delta.Cell(), Ballot: ballot}
+}
+
+func (r *epochRig) wantVotes(write wire.KeyedCell, voters ...*node) {
 	for _, n := range voters {
 		voted := make(chan error, 1)
-		cells := []wire.KeyedCell{{Key: key(ticket), Cell: delta.Cell(), Ballot: ballot}}
-		n.replica.Apply(&replica.ApplyBatch{Cells: cells, Done: func(err error) { voted <- err }})
+		n.replica.Apply(&replica.ApplyBatch{Cells: []wire.KeyedCell{write}, Done: func(err error) { voted <- err }})
 		if err := <-voted; err != nil {
-			r.t.Fatalf("%s does not vote for the rival: %v", n.name, err)
+			r.t.Fatalf("%s does not vote: %v", n.name, err)
 		}
 	}
 }
@@ -207,5 +216,58 @@ func TestTransactionThatMeetsTheSettingRunsAgain(t *testing.T) {
 			r.rivalDraws(r.leader, r.second)
 		})
 		r.want("the client", reply, ":3")
+	})
+}
+
+// A coordinator that has lost its leader stores the write without a ballot, and then collects the votes.
+func TestOwnerThatRunsACommittedWriteVotesForIt(t *testing.T) {
+	t.Parallel()
+	withStrictTicket(t, 3, func(r *epochRig) {
+		write := r.strictIncrement()
+		if _, err := r.watcher(r.leader).Ask(context.Background(), command.StoreCellRequest(&write)); err != nil {
+			r.t.Fatal(err)
+		}
+		r.wantVotes(write, r.leader, r.second, r.third)
+	})
+}
+
+// Each step is a write of its own, and all have the ballot of the first.
+func TestStrictTransactionOfManySteps(t *testing.T) {
+	t.Parallel()
+	withStrictTicket(t, 3, func(r *epochRig) {
+		r.want("the client", r.inTwoPhases(r.third, slices.Repeat([]string{"incr " + ticket}, 1100)...), ":1101")
+	})
+}
+
+func TestRefusedStrictCommandFailsNoOther(t *testing.T) {
+	t.Parallel()
+	withStrictTicket(t, 5, func(r *epochRig) {
+		r.do(r.leader, "SET "+stub+" 1")
+		r.downAll(r.second.name, r.third.name)
+		r.want("the client", r.pipeline(r.leader, "DEL "+ticket, "DEL "+stub), "NOQUORUM, :1")
+	})
+}
+
+// In one batch, they would travel in two copies, of which neither proves a reply.
+func TestStrictAndOrdinaryWritesOfASlotSurviveAFailover(t *testing.T) {
+	t.Parallel()
+	withStrictTicket(t, 5, func(r *epochRig) {
+		client := func() string { return r.pipeline(r.third, "INCR "+ticket, "INCR "+stub) }
+		r.want("the client", r.whileLeaderCrashes(copiesArrive, client), ":2, :1")
+	})
+}
+
+// A flush that begins would keep its database locked until it can delete the strict keys.
+func TestSweepNeedsAMajorityBesideStrictKeys(t *testing.T) {
+	t.Parallel()
+	withStrictTicket(t, 3, func(r *epochRig) {
+		r.downAll(r.second.name, r.third.name)
+		if r.leader.CheckSweep(1, nil) == nil {
+			r.t.Error("a sweep at R = 1 begins without a majority")
+		}
+		r.setStrict("")
+		if err := r.leader.CheckSweep(1, nil); err != nil {
+			r.t.Errorf("without strict keys: %v", err)
+		}
 	})
 }

@@ -38,6 +38,19 @@ func (p *Pipeline) checkStrict(calls []command.Call) error {
 	return nil
 }
 
+// hasStrictKey reports whether the first command among some calls has a strict key, and may have ordinary neighbours.
+func (p *Pipeline) hasStrictKey(calls []command.Call) bool {
+	if !p.Env.Strict.Any() || p.quorum().Strict {
+		return false
+	}
+	for i := 0; i == 0 || i < len(calls) && calls[i].Continues; i++ {
+		if p.Env.Strict.Has(calls[i].Key.Key) {
+			return true
+		}
+	}
+	return false
+}
+
 // quorum returns the quorum of the calls that set none.
 func (p *Pipeline) quorum() route.Quorum {
 	q := p.Quorum

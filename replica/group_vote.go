@@ -111,6 +111,13 @@ func (g *group) logOwnVotes(works []work) {
 	}
 }
 
+// logWithoutBallot logs a write of a strict key that has committed elsewhere. Its ballot may follow. A workspace stores nothing, and has no log.
+func (g *group) logWithoutBallot(u *Update, before *version.Cell) {
+	if u.Ballot == nil && g.votes != nil && g.r.isStrict(u.Key.Key) {
+		_ = g.castVote(u.Key.Slot, vote.Change{Key: string(u.row.Row), Before: before, After: u.Next})
+	}
+}
+
 // isStrict reports whether the batch has a strict write, and so needs an fsync (rule 2).
 func (w work) isStrict() bool {
 	switch b := w.task.(type) {

@@ -53,10 +53,14 @@ func (sc *Scanner) Sweep(ctx context.Context, asked route.Quorum, dbs wire.DBs, 
 }
 
 // CheckSweep fails with *route.NoQuorumError unless R owners of each slot can be reached, and with ring.ErrLoading.
+// Any slot may have a strict key, whose deletion needs a majority.
 func (sc *Scanner) CheckSweep(r int, in []ring.Range) error {
 	v := sc.router.View()
 	if v.Ring == nil {
 		return ring.ErrLoading
+	}
+	if majority := sc.quorums.StrictMajority(v.Ring); majority > sc.router.ReadQuorum(r, majority) {
+		r = majority
 	}
 	missed := &route.NoQuorumError{Op: route.OpScan}
 	if sc.addUnreachable(missed, &v, r, orAllSlots(in), nil); len(missed.Slots) == 0 {

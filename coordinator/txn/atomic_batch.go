@@ -41,14 +41,19 @@ func CommitBatches(ctx context.Context, cluster Cluster, s Session, calls []*com
 // for one busy slot or a full disk, its batches commit in one phase, where each has its own outcome.
 func (t *Txn) commitBatches(calls []*command.Call) {
 	var onePhase []*command.Call
-	byLeader := map[string][][]*command.Call{}
+	type share struct {
+		leader   string
+		isStrict bool // ordinary batches must not depend on its votes
+	}
+	byLeader := map[share][][]*command.Call{}
 	for batch := range slotsOfCalls(calls) {
 		slot := batch[0].Key.Slot
 		leader, _ := t.cluster.Route(slot, command.RMW)
 		if chooseProtocol(shape{oneSlot: true, isNotHeld: t.cluster.StoresFirst(t.opts.Quorum, slot), hidesFailover: t.mayHideFailover(slot)}) == inOnePhase {
 			onePhase = append(onePhase, batch...)
 		} else {
-			byLeader[leader] = append(byLeader[leader], batch)
+			s := share{leader, slices.ContainsFunc(batch, func(c *command.Call) bool { return t.opts.Env.Strict.Has(c.Key.Key) })}
+			byLeader[s] = append(byLeader[s], batch)
 		}
 	}
 	refused := make(chan []*command.Call, len(byLeader))

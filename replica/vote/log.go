@@ -12,7 +12,9 @@ const (
 	// maxSteps bounds how far one vote looks back.
 	maxSteps = 1024
 	// entryBytes is about what an entry takes besides its key and its summaries.
-	entryBytes = 160
+	entryBytes = 184
+	// summaryBytes is about what a further summary takes besides its bytes.
+	summaryBytes = 48
 )
 
 // Log has the latest changes of strict keys at one owner. It is not safe for concurrent use.
@@ -24,7 +26,7 @@ type Log struct {
 	newer, older map[string][]entry
 }
 
-// entry is one change.
+// entry is one change, or the steps of one transaction.
 type entry struct {
 	before summary
 	after  uint64 // the digest
@@ -52,11 +54,20 @@ func (l *Log) add(c Change, v *voted) {
 	if l.newer == nil || l.bytes >= l.maxBytes {
 		l.older, l.newer, l.bytes = l.newer, map[string][]entry{}, 0
 	}
-	e := entry{before: encode(c.Before.Summarize().Cell()), after: c.After.Digest(), voted: v}
-	l.newer[c.Key] = append(l.newer[c.Key], e)
-	if l.bytes += entryBytes + len(c.Key) + len(e.before); v != nil {
-		l.bytes += len(v.seen) + len(v.write)
+	if v != nil {
+		l.bytes += len(v.seen) + len(v.writes[0])
 	}
+	entries := l.newer[c.Key]
+	if last := len(entries) - 1; last >= 0 && entries[last].voted.hasBallotOf(v) && entries[last].after == c.Before.Digest() {
+		// The steps of a transaction share an entry, or each would have to look back over all earlier ones.
+		e := &entries[last]
+		e.after, e.voted.writes = c.After.Digest(), append(e.voted.writes, v.writes...)
+		l.bytes += summaryBytes
+		return
+	}
+	e := entry{before: encode(c.Before.Summarize().Cell()), after: c.After.Digest(), voted: v}
+	l.newer[c.Key] = append(entries, e)
+	l.bytes += entryBytes + len(c.Key) + len(e.before)
 }
 
 // backward yields the last maxSteps entries of a key, the newest first.

@@ -1,7 +1,9 @@
 package vote
 
 import (
+	"bytes"
 	"errors"
+	"slices"
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
@@ -33,7 +35,7 @@ func (l *Log) Cast(c Change) bool {
 	if !l.isInOrder(c, write) {
 		return false
 	}
-	v := &voted{id: c.Ballot.ID, seen: encode(c.Ballot.Seen.Cell()), write: encode(write)}
+	v := &voted{id: c.Ballot.ID, seen: encode(c.Ballot.Seen.Cell()), writes: []summary{encode(write)}}
 	if c.IsNewOwner {
 		v.onlyFor = c.Ballot.Groups
 	}
@@ -66,11 +68,16 @@ func (l *Log) isInOrder(c Change, write *version.Cell) bool {
 	return false
 }
 
-// voted is a write that the owner has voted for.
+// voted is writes with one ballot that the owner has voted for, one after the other.
 type voted struct {
-	id          uint64
-	seen, write summary
-	onlyFor     wire.Groups // the groups of its ballot, at a new owner (rule 5)
+	id      uint64
+	seen    summary
+	writes  []summary
+	onlyFor wire.Groups // the groups of the ballot, at a new owner (rule 5)
+}
+
+func (v *voted) hasBallotOf(other *voted) bool {
+	return v != nil && other != nil && v.id == other.id && bytes.Equal(v.seen, other.seen) && slices.Equal(v.onlyFor, other.onlyFor)
 }
 
 // mayBePassedBy reports whether the vote on another write may go by the state before this one.
@@ -80,5 +87,6 @@ func (v *voted) mayBePassedBy(b *wire.Ballot, write *version.Cell) bool {
 
 // isOrderedWith reports whether another write is the same, or one of the two has seen the other.
 func (v *voted) isOrderedWith(b *wire.Ballot, write *version.Cell) bool {
-	return v.id == b.ID || v.seen.decode().Includes(write) || b.Seen.Cell().Includes(v.write.decode())
+	isUnseen := func(own summary) bool { return !b.Seen.Cell().Includes(own.decode()) }
+	return v.id == b.ID || v.seen.decode().Includes(write) || !slices.ContainsFunc(v.writes, isUnseen)
 }
