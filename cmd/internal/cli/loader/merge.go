@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 
 	"github.com/redis/go-redis/v9"
 
@@ -20,7 +21,7 @@ import (
 // a context replaces nothing, but is not idempotent. So one whose outcome is unknown is repeated only if DGET does not show its value.
 
 var (
-	errMergeCounter = refusal{errors.New("it is a counter, whose increments would be added to the restored value too")}
+	errMergeCounter = refusal{errors.New("it is or was a counter, whose increments would be added to the restored value too")}
 	errMergeStrict  = refusal{errors.New("it is strict, and so takes no siblings")}
 )
 
@@ -57,7 +58,7 @@ func (wr *writer) afterReadingSiblings(w *write, dget *redis.SliceCmd, expiry *r
 	switch token, _ := dget.Val()[0].(string); {
 	case len(w.lacking) == 0 && !w.hasMerged:
 		wr.finishEqual(w)
-	case len(w.lacking) > 0 && hasIncrements(&w.Key, token):
+	case len(w.lacking) > 0 && hasIncrements(&w.Key, token) && hasNumber(held, w.lacking):
 		return errMergeCounter
 	case len(w.lacking) == 0, wr.opts.DryRun:
 		wr.finish(w, merged)
@@ -72,6 +73,15 @@ func (wr *writer) afterReadingSiblings(w *write, dget *redis.SliceCmd, expiry *r
 func hasIncrements(key *Key, token string) bool {
 	seen, err := version.ParseContext(token, command.ContextScope(wire.Key{DB: uint8(key.DB), Key: key.Name}))
 	return err == nil && len(seen.Seen) > 0 // a missing key has no token
+}
+
+// hasNumber reports whether increments could count from some value. A context also has those that a later write has replaced.
+func hasNumber(held [][]byte, lacking version.Carried) bool {
+	isNumber := func(value []byte) bool {
+		_, err := strconv.ParseFloat(string(value), 64)
+		return !errors.Is(err, strconv.ErrSyntax)
+	}
+	return slices.ContainsFunc(held, isNumber) || slices.ContainsFunc(lacking, func(s version.CarriedValue) bool { return isNumber(s.Value) })
 }
 
 // outliveKey has values expire no sooner than the key does, whose expiry is a reply to PEXPIRETIME. They become its newest

@@ -90,6 +90,7 @@ func TestMerge(t *testing.T) {
 		{"SET k live", set, ErrExists.Error(), "[live] live 0"},
 		{"SADD k live", stringWith(false, 0, "a"), ErrExists.Error(), "set"},
 		{"INCRBY k 5", stringWith(false, 0, "3"), errMergeCounter.Error(), "[5] 5 0"},
+		{"INCR k,DEL k,SET k live", stringWith(false, 0, "a"), "merged", "[a live] a 0"},
 	} {
 		target.sample("FLUSHALL," + c.live)
 		before := target.describe()
