@@ -43,5 +43,5 @@ func (env *Env) RequireUpgraded(v peer.Version, what string) error {
 }
 
 func errNotUpgraded(what string) Fault {
-	return Fault("ERR " + what + " is refused until all nodes of the cluster run this release: upgrade the others first")
+	return Fault("ERR " + what + " is refused until all nodes of the cluster run this release without --compatible-with: upgrade the others first")
 }

@@ -12,10 +12,7 @@ func (j *joiner) raiseRequiredVersion() {
 		oldest = j.g.opts.RequiredVersion()
 	}
 	v := j.g.View()
-	for _, m := range v.Members {
-		oldest = max(oldest, m.Oldest)
-	}
-	if oldest = min(oldest, self.Newest); oldest <= v.Members[self.Name].Oldest {
+	if oldest = min(max(oldest, v.RequiredVersion()), self.Newest); oldest <= v.Members[self.Name].Oldest {
 		return
 	}
 	if err := j.g.onLoop(func(loop *stateLoop) error {
@@ -40,6 +37,14 @@ func (j *joiner) announceRequiredVersion(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// RequiredVersion returns the highest version that some member requires of new ones.
+func (v *View) RequiredVersion() (version uint8) {
+	for _, m := range v.Members {
+		version = max(version, m.Oldest)
+	}
+	return version
 }
 
 // Speaks reports whether every member, by its last known metadata, understands this version

@@ -42,7 +42,15 @@ func (g *Gate) CheckCompatible(m gossip.Meta) error {
 // this node joined is unknown here, so that member counts as older until the cluster requires the version.
 func (g *Gate) Upgraded(version peer.Version) bool {
 	v := g.mesh.View()
-	return VersionsOf(v.Members[g.mesh.Self]).Oldest >= version || v.Ring != nil && v.Speaks(uint8(version))
+	return isUpgraded(v, VersionsOf(v.Members[g.mesh.Self]), version)
+}
+
+// isUpgraded also goes by what other members require: a new node takes that over only seconds after it has begun to serve.
+func isUpgraded(v *gossip.View, own peer.Range, version peer.Version) bool {
+	if own.Oldest >= version || v.Ring != nil && v.Speaks(uint8(version)) {
+		return true
+	}
+	return min(peer.Version(v.RequiredVersion()), own.Newest) >= version
 }
 
 // Require bars nodes that do not speak a version from joining. They could not take over their
