@@ -8,6 +8,7 @@ import (
 	"io"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/BurntSushi/toml"
@@ -16,6 +17,7 @@ import (
 	"golang.org/x/text/transform"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/coordinator/strict"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
@@ -131,6 +133,9 @@ func withoutSecret(err error, text []byte) error {
 	return err
 }
 
+// repeatedFlags are set once for each element of a TOML list, because commas do not separate their values.
+var repeatedFlags = []string{RedisConfigFlag, UserFlag, strict.ParameterName}
+
 // parseTOML reads a flat TOML file: each key a flag, each value a string, a
 // number, a boolean or a list of strings.
 func parseTOML(r io.Reader, set func(name, value string) error) error {
@@ -156,7 +161,7 @@ func parseTOML(r io.Reader, set func(name, value string) error) error {
 				return fmt.Errorf("config file: %s: write a string, a number, true or false, or a list of strings", name)
 			}
 		}
-		if name != RedisConfigFlag && name != UserFlag { // their lines may have commas
+		if !slices.Contains(repeatedFlags, name) {
 			texts = []string{strings.Join(texts, ",")}
 		}
 		for _, text := range texts {

@@ -1,11 +1,14 @@
 package settings
 
 import (
+	"flag"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/peterbourgon/ff/v3"
 
 	"github.com/dynaring/dynaring/resp/admin"
 )
@@ -77,5 +80,49 @@ func TestMisspeltKeyGetsASuggestion(t *testing.T) {
 		if !strings.Contains(got, ": did you mean "+want+"?") || strings.Contains(got, "hunter2") {
 			t.Errorf("%s: %s", key, got)
 		}
+	}
+}
+
+// A prefix that a repeat replaced would leave its keys unprotected, without any sign.
+func TestRepeatedStrictPrefixesAddUp(t *testing.T) {
+	t.Parallel()
+	const lines, list = "bind 127.0.0.1\nstrict-prefixes stock:\nstrict-prefixes lock:\n", `strict-prefixes = ["stock:", "lock:"]`
+	for _, c := range []struct{ file, flags, want string }{
+		{"", "--strict-prefixes stock: --strict-prefixes lock: --strict-prefixes=", "lock: stock:"},
+		{lines, "", "lock: stock:"},
+		{lines + `strict-prefixes ""`, "", "lock: stock:"},
+		{list, "", "lock: stock:"},
+		{lines, "--strict-prefixes job:", "job:"},
+		{list, "--strict-prefixes job:", "job:"},
+	} {
+		path := filepath.Join(t.TempDir(), "node")
+		if err := os.WriteFile(path, []byte(c.file), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var s Settings
+		fs := flag.NewFlagSet("serve", flag.ContinueOnError)
+		s.Register(fs)
+		err := ff.Parse(fs, append(strings.Fields(c.flags), "--config", path), s.Sources(fs)...)
+		got := ""
+		for _, p := range s.Node.GivenParameters() {
+			if p.Name == "strict-prefixes" {
+				got = p.Value
+			}
+		}
+		if err != nil || got != c.want {
+			t.Errorf("%q with the flags %q gives %q, %v", c.file, c.flags, got, err)
+		}
+	}
+}
+
+func TestMisspeltStrictPrefixesGetASuggestion(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	path := filepath.Join(dir, "redis.conf")
+	if err := os.WriteFile(path, []byte("strict-prefix stock:"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := whatServeReads(dir, []string{"--config", path}); !strings.Contains(got, "did you mean strict-prefixes?") {
+		t.Error(got)
 	}
 }

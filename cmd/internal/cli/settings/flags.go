@@ -98,7 +98,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.Var(parameterValue{admin.MaxmemoryName, &c.MaxMemory}, admin.MaxmemoryName, "`SIZE` Redis's name for --max-data, which wins if both are given")
 	fs.Var(parameterValue{maxdata.PolicyName, &c.MaxMemoryPolicy}, maxdata.PolicyName, "`POLICY` beyond it, as in Redis: allkeys-lru, volatile-ttl, …\n(default: noeviction)")
 	fs.Var(parameterValue{maxdata.DatabasesName, &c.EvictDatabases}, maxdata.DatabasesName, "`NUMBER,…` of the databases whose keys may be evicted (default: all)")
-	fs.Var(parameterValue{strict.ParameterName, &c.StrictPrefixes}, strict.ParameterName, "`PREFIXES` of the keys that need a majority of their owners,\nas in \"stock: lock:\"")
+	fs.Var(prefixesValue{parameterValue{strict.ParameterName, &c.StrictPrefixes}}, strict.ParameterName, "`PREFIXES` of the keys that need a majority of their owners,\nas in \"stock: lock:\" (repeats add up)")
 
 	fs.StringVar(&c.Backups.To, "backup-to", "", "`FOLDER` or s3://BUCKET/PREFIX, to which the cluster backs itself up")
 	fs.StringVar(&c.Backups.Schedule, "backup-schedule", c.Backups.Schedule, "`WHEN` an interval (6h), a cron line in UTC (\"0 3 * * *\"),\nor off: only for BGSAVE")

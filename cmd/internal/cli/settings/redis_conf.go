@@ -15,6 +15,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/coordinator/strict"
 	"github.com/dynaring/dynaring/resp/admin"
 )
 
@@ -122,7 +123,7 @@ func (c *redisConf) addLine(l redisLine) {
 // setParameter sets a parameter as a line says.
 func (c *redisConf) setParameter(l redisLine, name string) {
 	value := strings.TrimSpace(l.value())
-	if name == "save" && value != "" { // its lines add up
+	if name == "save" && value != "" || name == strict.ParameterName { // their lines add up
 		value = strings.TrimSpace(c.draft.Value(name) + " " + value)
 	}
 	if err := c.draft.Set(name, value); err != nil {
@@ -132,7 +133,7 @@ func (c *redisConf) setParameter(l redisLine, name string) {
 
 // misspelt suggests the supported parameter that a name may be a typo of.
 func misspelt(name string) string {
-	matter := []string{"appendfsync", "appendonly", "bind", "databases", "include", "port", "dir", renameFlag}
+	matter := []string{"appendfsync", "appendonly", "bind", "databases", "include", "port", "dir", renameFlag, strict.ParameterName}
 	for parameter := range parameterFlags {
 		if !isClientTLSFlag(parameter) { // Valkey has more with similar names
 			matter = append(matter, parameter)

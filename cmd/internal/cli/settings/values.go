@@ -286,3 +286,10 @@ func (p parameterValue) Set(text string) error {
 	*p.value = draft.Value(p.name)
 	return nil
 }
+
+// prefixesValue is --strict-prefixes. Its repeats add up, because a prefix that is dropped leaves its keys unprotected.
+type prefixesValue struct{ parameterValue }
+
+func (p prefixesValue) Set(text string) error {
+	return p.parameterValue.Set(strings.TrimSpace(p.String() + " " + text))
+}
