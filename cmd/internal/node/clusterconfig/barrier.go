@@ -67,7 +67,8 @@ type barrierReply struct {
 const noAnswer = "does not answer"
 
 // Await returns nil once all members have confirmed the register as this node knows it now. Its error is a [command.Fault].
-func (b *Barrier) Await(ctx context.Context) error {
+// A repeat of the value asks them too, because no node records whether an earlier barrier has passed.
+func (b *Barrier) Await(ctx context.Context, isChanged bool) error {
 	revision, began := b.Table.Register.Copy().Revision, time.Now()
 	for {
 		r := b.Table.opt.Mesh.View().Ring
@@ -83,18 +84,23 @@ func (b *Barrier) Await(ctx context.Context) error {
 			limit = silenceTimeout
 		}
 		if time.Since(began) >= limit || wakeup.Sleep(ctx, barrierPoll) != nil {
-			return errUnconfirmed(obstacles)
+			return errUnconfirmed(obstacles, isChanged)
 		}
 	}
 }
 
-func errUnconfirmed(obstacles map[string]string) error {
+func errUnconfirmed(obstacles map[string]string, isChanged bool) error {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(obstacles)) {
 		all = append(all, name+" "+obstacles[name])
 	}
 	if more := len(all) - maxObstacles; more > 0 {
 		all = append(all[:maxObstacles], fmt.Sprintf("and %d more", more))
+	}
+	if !isChanged {
+		return command.Fault(fmt.Sprintf("UNCERTAIN strict-prefixes has this value already, but not all members have confirmed it now: %s. "+
+			"If the command has answered OK since the value last changed, that OK still holds. "+
+			"Otherwise repeat the command once the cluster has settled, until it answers OK", strings.Join(all, "; ")))
 	}
 	return command.Fault(fmt.Sprintf("UNCERTAIN strict-prefixes is changed, and each node obeys it as soon as it has it, but not all members have confirmed it: %s. "+
 		"Do not rely on it yet. Repeat the command once the cluster has settled, until it answers OK", strings.Join(all, "; ")))

@@ -50,7 +50,7 @@ type Options struct {
 	// CheckHomes returns an error if several sites may write some database.
 	CheckHomes func() error
 	// AwaitMembers is [Barrier.Await].
-	AwaitMembers func(context.Context) error
+	AwaitMembers func(ctx context.Context, isChanged bool) error
 	// OnStrictRefusal is told again and again whether the cluster refuses the file's strict-prefixes.
 	OnStrictRefusal func(isRefused bool)
 
@@ -238,18 +238,21 @@ func (t *Table) Set(ctx context.Context, changes maxdata.Parameters) error {
 		return nil
 	}
 	file, _, own := t.layers()
+	prefixes, setsPrefixes := changes[strict.ParameterName]
+	changesPrefixes := false
 	err := t.changeRegister(ctx, func(cluster maxdata.Parameters) (maxdata.Parameters, error) {
 		if err := t.checkStrictChange(changes); err != nil {
 			return nil, err
 		}
-		t.forgetOwn(changes) // now, so that no proposal of an older value can follow this change
+		changesPrefixes = changesPrefixes || cluster[strict.ParameterName] != prefixes // a retry may find its own value
+		t.forgetOwn(changes)                                                           // now, so that no proposal of an older value can follow this change
 		if hasBound(changes) && !hasBound(cluster) {
 			return merge(maxdata.Defaults().Parameters(), selectSeed(file), cluster, own, changes), nil
 		}
 		return merge(cluster, changes), nil
 	})
-	if _, set := changes[strict.ParameterName]; err == nil && set {
-		return t.opt.AwaitMembers(ctx)
+	if err == nil && setsPrefixes {
+		return t.opt.AwaitMembers(ctx, changesPrefixes)
 	} else if err == nil {
 		return nil
 	}

@@ -1,7 +1,9 @@
 package blackbox
 
 import (
+	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -20,4 +22,21 @@ func TestStrictPrefixes(t *testing.T) {
 	}
 	c.n(3).start()
 	c.n(3).waitForReply(`strict-prefixes[ :]order:\]`, "CONFIG", "GET", "strict-prefixes")
+}
+
+// While a member is down, no value is confirmed, and the reply tells a repeat from a change.
+func TestRepeatedStrictPrefixesAreNoChange(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	c.n(1).waitForOK("CONFIG", "SET", "strict-prefixes", "stock: lock:")
+	c.n(3).kill()
+	for _, step := range [][2]string{
+		{"lock: stock:", "UNCERTAIN strict-prefixes has this value already"},
+		{"order:", "UNCERTAIN strict-prefixes is changed"},
+	} {
+		_, err := c.n(1).try("CONFIG", "SET", "strict-prefixes", step[0])
+		if !strings.HasPrefix(fmt.Sprint(err), step[1]) {
+			t.Errorf("%q gets %v", step[0], err)
+		}
+	}
 }
