@@ -152,7 +152,7 @@ func (j *job) begin(total int64) {
 	if !j.report.atStartup {
 		j.meter.Printf("The target is %s at %s.", product, j.target)
 	}
-	j.report.begun = true
+	j.report.begun, j.report.canMerge = true, j.loader.TargetHoldsSiblings()
 	j.meter.Begin(title, progress.Keys)
 	j.meter.SetTotal(total)
 }

@@ -26,6 +26,7 @@ type report struct {
 
 	atStartup, acceptsCut bool // see [AtStartup]
 
+	canMerge  bool   // the target holds siblings
 	hasFilter bool   // without one, only the bookkeeping of a copy is left out
 	evicted   string // see [endpoint.EvictionWatch.Problem]
 
@@ -81,6 +82,8 @@ func (r *report) print(w io.Writer, took time.Duration, err error) {
 	remedy := "--replace overwrites"
 	if r.merges {
 		remedy = "only strings are merged, and --replace overwrites"
+	} else if r.canMerge {
+		remedy = "--replace overwrites, and rewinds strict keys too; --merge adds siblings to strings that are not strict"
 	}
 	rows := []string{
 		restored, joinParts(written, countIf(r.Libraries, "function library", ""), countIf(r.users, "user", "")),

@@ -167,7 +167,7 @@ func TestRestoreFromRedis(t *testing.T) {
 	c.n(2).waitForReply("^1$", "FCALL", "one", 0)
 
 	sendAll(t, n1.rdb(), "INCRBY counter 7", "DEL user:1", "DPUT user:2 sibling", "RPUSH large}list{ more", "SET small{set} string")
-	wantFailure(t, "without --replace", restore(), `"counter"`, `"user:2"`, `"large}list{"`, `"small{set}"`, "4 keys with other contents")
+	wantFailure(t, "without --replace", restore(), `"counter"`, `"user:2"`, `"large}list{"`, `"small{set}"`, "4 keys with other contents", "rewinds strict keys", "--merge adds siblings")
 	n1.waitForReply("^12$", "GET", "counter")
 	wantSummary(t, restore("--replace"), "replaced  4 keys", "10 keys, skipped")
 	wantContents(t, c.n(3), want)
