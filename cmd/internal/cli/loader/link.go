@@ -35,9 +35,10 @@ var errTimeout = fmt.Errorf("the reply is overdue: %w", context.DeadlineExceeded
 // link is one connection, which moves on to the next address when its server fails. It is for
 // one goroutine.
 type link struct {
-	target connect.Target // the current server
-	addrs  []string
-	at     int
+	target  connect.Target // the current server
+	addrs   []string
+	at      int
+	onRetry func(cause error) // optional
 
 	client   *redis.Client // nil while disconnected
 	conn     *redis.Conn
@@ -50,6 +51,12 @@ type link struct {
 // attempt must be idempotent. The result is nil, a refusal, or a final error.
 func (k *link) retry(ctx context.Context, db int, attempt func() error) error {
 	k.noteProgress()
+	var cause error // the last one that was reported
+	defer func() {
+		if cause != nil {
+			k.onRetry(nil)
+		}
+	}()
 	for tries := 1; ; tries++ {
 		err := k.try(ctx, db, attempt)
 		switch {
@@ -63,6 +70,10 @@ func (k *link) retry(ctx context.Context, db int, attempt func() error) error {
 			k.failing, tries = time.Now(), 1
 		case time.Since(k.failing) > maxOutage:
 			return fmt.Errorf("giving up after %v without progress: %w", maxOutage, k.target.Explain(err))
+		}
+		if k.onRetry != nil && tries > 1 && (cause == nil || isReply(err)) { // a reply says more than a dead member does
+			cause = err
+			k.onRetry(cause)
 		}
 		if addr, moved := redis.IsMovedError(err); moved {
 			k.moveTo(bracketHost(addr))

@@ -3,6 +3,7 @@ package loader
 import (
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
@@ -33,5 +34,22 @@ func TestErrorsAreRetriedSkippedOrFinal(t *testing.T) {
 		if want != skipped && IsRefusal(fmt.Errorf("giving up: %w", err)) {
 			t.Errorf("%v is skipped once it is wrapped", err)
 		}
+	}
+}
+
+func TestRetryReportsItsCause(t *testing.T) {
+	t.Parallel()
+	const addr = "127.0.0.1:1" // the attempts send nothing
+	var reported []error
+	k := link{target: connect.Target{}.At(addr), addrs: []string{addr}, onRetry: func(cause error) { reported = append(reported, cause) }}
+	defer k.disconnect()
+	noQuorum := connect.ReplyError("NOQUORUM too few")
+	results := []error{io.EOF, noQuorum, io.EOF, nil}
+	err := k.retry(t.Context(), 0, func() (err error) {
+		err, results = results[0], results[1:]
+		return err
+	})
+	if err != nil || !slices.Equal(reported, []error{noQuorum, nil}) {
+		t.Errorf("%v, after %v", err, reported)
 	}
 }

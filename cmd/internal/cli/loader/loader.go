@@ -44,6 +44,9 @@ type Options struct {
 	// OnLargeKey says how far a key is that takes many requests, as in "40% written". The last state of an attempt is "".
 	OnLargeKey func(key []byte, state string)
 	Warnf      func(format string, args ...any) // tells the user of a risk
+
+	// OnRetry says why a connection keeps failing, and gets nil when that has ended. Writers call it concurrently.
+	OnRetry func(cause error)
 }
 
 // Key is a key with its value.
@@ -100,6 +103,7 @@ func Open(ctx context.Context, target connect.Target, opts Options) (*Loader, er
 	if err != nil {
 		return nil, err
 	}
+	servers.onRetry = opts.OnRetry
 	l := &Loader{opts: opts, servers: servers, tally: &tally{opts: opts}, budget: semaphore.NewWeighted(maxQueuedBytes)}
 	l.ctx, l.stop = context.WithCancelCause(ctx)
 	for i := range servers.writerCount() {

@@ -27,6 +27,8 @@ const (
 // servers is what the loader knows about its target. It does not change: writers find their way
 // after a failure by trying the next address, and by MOVED.
 type servers struct {
+	onRetry func(cause error) // for the links; see Options.OnRetry
+
 	target      connect.Target
 	dynaring    bool
 	siblings    bool     // it has DDUMP, and restores its payloads
@@ -236,5 +238,5 @@ func (s *servers) linkFor(writer int) *link {
 	if !slices.Contains(addrs, s.target.Addr()) {
 		addrs = append(addrs, s.target.Addr())
 	}
-	return &link{target: s.target.At(addrs[0]), addrs: addrs}
+	return &link{target: s.target.At(addrs[0]), addrs: addrs, onRetry: s.onRetry}
 }

@@ -99,6 +99,7 @@ func (j *job) openLoader(ctx context.Context) (err error) {
 		OnFailure:     j.nameFailure,
 		OnKeys:        func(n int) { j.meter.Add(int64(n)) },
 		OnLargeKey:    j.showLargeKey,
+		OnRetry:       j.showRetry,
 		Warnf:         j.meter.Printf,
 	})
 	if err == nil && !j.loader.TargetIsDynaring() && !j.nodeIsNamed {
@@ -171,6 +172,15 @@ func (j *job) showLargeKey(key []byte, state string) {
 		state += ": " + progress.Quote(key)
 	}
 	j.meter.SetStep(state)
+}
+
+// showRetry says in the progress line why keys wait.
+func (j *job) showRetry(cause error) {
+	if cause == nil {
+		j.meter.SetStatus("")
+	} else {
+		j.meter.SetStatus("retrying: " + cause.Error())
+	}
 }
 
 func (j *job) nameFailure(f loader.Failure) {
