@@ -44,6 +44,10 @@ class SoldOutError(RefusedError):
     """The stock does not cover an order."""
 
 
+class OrderReusedError(RefusedError):
+    """An order's ID has a claim of another customer or quantity."""
+
+
 def now() -> int:
     return time.time_ns() // 1_000_000
 
@@ -95,6 +99,7 @@ def put(
 class Claim:
     """A reservation, which can be given up, or a sale, which is never undone."""
 
+    customer: str = ""
     quantity: int = 0
     sold: bool = False
     until: int = 0  # when the reservation lapses
@@ -111,13 +116,17 @@ class Stock:
     def record(self, order: str, new: Claim) -> None:
         old = self.claims.get(order, Claim())
         quantity, until = max(old.quantity, new.quantity), max(old.until, new.until)
-        self.claims[order] = Claim(quantity, old.sold or new.sold, until)
+        customer = max(old.customer, new.customer)
+        self.claims[order] = Claim(customer, quantity, old.sold or new.sold, until)
 
     def take(self, order: str, claim: Claim) -> None:
         """Record a claim, and check the stock, also for an order that is there."""
         self.claims = {
             name: c for name, c in self.claims.items() if c.sold or c.until >= now()
         }
+        old = self.claims.get(order, claim)
+        if (old.customer, old.quantity) != (claim.customer, claim.quantity):
+            raise OrderReusedError(f"{self.item}: another order has this ID")
         self.record(order, claim)
         is_sale = self.claims[order].sold  # a sale does not yield to reservations
         taken = sum(c.quantity for c in self.claims.values() if c.sold or not is_sale)
@@ -165,9 +174,9 @@ def checkout(r: redis.Redis, customer: str, order: str, items: dict[str, int]) -
     try:
         for sold, until in (False, now() + RESERVATION_LIFETIME), (True, 0):
             for item, quantity in sorted(items.items()):
-                claim = Claim(quantity, sold, until)
+                claim = Claim(customer, quantity, sold, until)
                 update_stock(r, item, partial(Stock.take, order=order, claim=claim))
-    except SoldOutError:
+    except (SoldOutError, OrderReusedError):
         for item in items:  # errors do not matter, because a reservation also lapses
             with contextlib.suppress(RefusedError, redis.RedisError):
                 update_stock(r, item, partial(Stock.release, order=order))
@@ -179,6 +188,13 @@ def parse_units(text: str) -> int:
     if not text.isdecimal() or not 1 <= int(text) <= MAX_UNITS:
         raise RefusedError(f"the number of units must be from 1 to {MAX_UNITS}")
     return int(text)
+
+
+def require_strict_stock(r: redis.Redis) -> None:
+    """Refuse a cluster that would sell twice in a partition."""
+    prefixes = r.config_get("strict-prefixes").get("strict-prefixes", "")
+    if "stock:" not in str(prefixes).split():
+        raise RefusedError("add stock: to the cluster's strict-prefixes first")
 
 
 def run(r: redis.Redis, args: list[str]) -> None:
@@ -193,14 +209,13 @@ def run(r: redis.Redis, args: list[str]) -> None:
                     print(f"{item}={line.quantity}")
         case ["supply", item, total]:
             change = partial(Stock.raise_supply, total=parse_units(total))
-            prefixes = r.config_get("strict-prefixes").get("strict-prefixes", "")
-            if "stock:" not in str(prefixes).split():
-                raise RefusedError("add stock: to the cluster's strict-prefixes first")
+            require_strict_stock(r)
             update_stock(r, item, change)
         case ["checkout", customer, order, *lines] if lines:
             items: dict[str, int] = {}
             for item, _, quantity in (text.partition("=") for text in lines):
                 items[item] = items.get(item, 0) + parse_units(quantity)
+            require_strict_stock(r)
             checkout(r, customer, order, items)
             print(order, "is confirmed")
         case _:

@@ -127,6 +127,17 @@ func TestOrderWithASoldOutItemTakesNothing(t *testing.T) {
 	want(t, buyMilk(t, shop, "b"), nil)
 }
 
+func TestReusedOrderIDIsRefused(t *testing.T) {
+	t.Parallel()
+	shop, _ := openShop(t, 2)
+	want(t, shop.Supply(t.Context(), "bread", 1), nil)
+	want(t, buyMilk(t, shop, "a"), nil)
+	want(t, shop.Checkout(t.Context(), "ann", "a", map[string]int{"bread": 1, "milk": 2}), errOrderReused)
+	want(t, shop.Checkout(t.Context(), "bob", "a", map[string]int{"milk": 1}), errOrderReused)
+	want(t, buyMilk(t, shop, "a"), nil)
+	want(t, shop.Checkout(t.Context(), "bob", "b", map[string]int{"bread": 1, "milk": 1}), nil) // the refused orders keep nothing
+}
+
 // Orders are repeated at any time, also after their confirmation and beside themselves, while
 // reservations lapse and uncertain writes surface.
 func TestConfirmedOrdersNeverExceedTheSupply(t *testing.T) {

@@ -61,6 +61,9 @@ func run(ctx context.Context, args []string) error {
 		}
 		return shop.Supply(ctx, args[0], total)
 	case command == "checkout" && len(args) >= 3:
+		if err := requireStrictStock(ctx, client); err != nil {
+			return err
+		}
 		return checkout(ctx, shop, args[0], args[1], args[2:])
 	}
 	return errUsage
@@ -103,7 +106,7 @@ func parseUnits(text string) (int, error) {
 	return units, nil
 }
 
-// requireStrictStock keeps the shop from opening on a cluster that would sell twice in a partition.
+// requireStrictStock keeps the shop from stocking and selling on a cluster that would sell twice in a partition.
 func requireStrictStock(ctx context.Context, client *redis.Client) error {
 	config, err := client.ConfigGet(ctx, "strict-prefixes").Result()
 	if err != nil {

@@ -64,13 +64,13 @@ func (s *Shop) Supply(ctx context.Context, item string, total int) error {
 }
 
 // Checkout sells the items of an order, and removes them from the cart. The order is confirmed once
-// a call has returned nil. After an error other than errSoldOut, call it again with the same order.
+// a call has returned nil. After an error other than errSoldOut or errOrderReused, call it again with the same order.
 func (s *Shop) Checkout(ctx context.Context, customer, order string, items map[string]int) error {
-	err := s.takeAll(ctx, order, items, Claim{Until: time.Now().Add(reservationLifetime).UnixMilli()})
+	err := s.takeAll(ctx, order, items, Claim{Customer: customer, Until: time.Now().Add(reservationLifetime).UnixMilli()})
 	if err == nil {
-		err = s.takeAll(ctx, order, items, Claim{Sold: true})
+		err = s.takeAll(ctx, order, items, Claim{Customer: customer, Sold: true})
 	}
-	if errors.Is(err, errSoldOut) {
+	if errors.Is(err, errSoldOut) || errors.Is(err, errOrderReused) {
 		s.releaseAll(ctx, order, items)
 	}
 	if err != nil {

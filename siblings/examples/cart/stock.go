@@ -13,7 +13,10 @@ const (
 	reservationLifetime = 15 * time.Minute
 )
 
-var errSoldOut = errors.New("sold out")
+var (
+	errSoldOut     = errors.New("sold out")
+	errOrderReused = errors.New("another order has this ID")
+)
 
 // Stock is one item's supply, and the claims on it by the orders' IDs. A counter would not do: it
 // cannot tell whether an uncertain write has taken an order's units already.
@@ -24,14 +27,18 @@ type Stock struct {
 
 // Claim is a reservation, which can be given up, or a sale, which is never undone.
 type Claim struct {
-	Quantity int   `json:"quantity"`
-	Sold     bool  `json:"sold,omitzero"`
-	Until    int64 `json:"until,omitzero"` // when the reservation lapses, in Unix milliseconds
+	Customer string `json:"customer"`
+	Quantity int    `json:"quantity"`
+	Sold     bool   `json:"sold,omitzero"`
+	Until    int64  `json:"until,omitzero"` // when the reservation lapses, in Unix milliseconds
 }
 
 // merge combines two claims of one order.
 func (c Claim) merge(other Claim) Claim {
-	return Claim{Quantity: max(c.Quantity, other.Quantity), Sold: c.Sold || other.Sold, Until: max(c.Until, other.Until)}
+	return Claim{
+		Customer: max(c.Customer, other.Customer), Quantity: max(c.Quantity, other.Quantity),
+		Sold: c.Sold || other.Sold, Until: max(c.Until, other.Until),
+	}
 }
 
 // mergeStocks keeps all claims. A strict key has siblings only after an uncertain write, whose claim
@@ -59,6 +66,9 @@ func (s *Stock) record(order string, claim Claim) {
 // A sale does not yield to reservations, so that a confirmed order stays confirmed beside them.
 func (s *Stock) take(order string, claim Claim, now time.Time) error {
 	maps.DeleteFunc(s.Claims, func(_ string, c Claim) bool { return !c.Sold && c.Until < now.UnixMilli() })
+	if old, ok := s.Claims[order]; ok && (old.Customer != claim.Customer || old.Quantity != claim.Quantity) {
+		return errOrderReused
+	}
 	s.record(order, claim)
 	taken := 0
 	for _, other := range s.Claims {

@@ -54,7 +54,7 @@ func (c cart) check(args, want string) error {
 func testCart(t *testing.T, program cart, customer string) {
 	own := strings.NewReplacer("ann", customer, "milk", "milk-"+customer)
 	// A reservation of an order that has not seen the sale, as an uncertain write leaves it.
-	surfaced := `{"supply":2,"claims":{"o1":{"quantity":2,"sold":true},"o2":{"quantity":1,"until":9000000000000}}}`
+	surfaced := `{"supply":2,"claims":{"o1":{"customer":"ann","quantity":2,"sold":true},"o2":{"customer":"ann","quantity":1,"until":9000000000000}}}`
 	run := func(steps ...[2]string) {
 		for _, step := range steps {
 			must(t, program.check(own.Replace(step[0]), own.Replace(step[1])))
@@ -70,15 +70,24 @@ func testCart(t *testing.T, program cart, customer string) {
 		{"show ann", "milk=2\ntea=1"},
 		{"checkout ann o3 milk=2", "o3 is confirmed"},
 		{"checkout ann o3 milk=2", "o3 is confirmed"},
+		{"checkout ann o3 milk=1", "! milk: another order has this ID"},
+		{"checkout bob o3 milk=2", "! milk: another order has this ID"},
 		{"checkout ann o1 milk=1", "! milk: sold out"},
 		{"show ann", "tea=1"},
 	}...)
-	program.do(t, "SET", own.Replace("stock:milk"), surfaced)
+	program.do(t, "SET", own.Replace("stock:milk"), own.Replace(surfaced))
 	run([][2]string{
 		{"checkout ann o1 milk=2", "o1 is confirmed"},
 		{"checkout ann o2 milk=1", "! milk: sold out"},
 		{"supply milk 3", ""},
 		{"checkout ann o4 milk=1", "o4 is confirmed"},
+		{"supply milk 4", ""},
+	}...)
+	program.do(t, "CONFIG", "SET", "strict-prefixes", "lock:")
+	defer program.do(t, "CONFIG", "SET", "strict-prefixes", "stock:")
+	run([][2]string{
+		{"supply milk 5", "! add stock: to the cluster's strict-prefixes"},
+		{"checkout ann o5 milk=1", "! add stock: to the cluster's strict-prefixes"},
 	}...)
 }
 
