@@ -20,7 +20,7 @@ var (
 	ErrConflict = errors.New("too many concurrent writes")
 
 	// ErrStrictKey says that Update or Delete was called for a strict key. Nothing was stored.
-	ErrStrictKey = errors.New("the key is strict: use UpdateExclusive")
+	ErrStrictKey = errors.New("the key is strict: use UpdateExclusive, whose change can return DeleteKey")
 )
 
 // uncertainFaults are parts of the replies that can follow a stored write, although their code is ERR.
