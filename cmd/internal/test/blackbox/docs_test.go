@@ -161,7 +161,7 @@ func normalised(text string) string {
 
 // pagesWithExamples are the pages whose examples need only a cluster of three nodes.
 var pagesWithExamples = []string{
-	"README.md", "docs/guide/types.md", "docs/guide/recipes.md", "docs/guide/siblings.md",
+	"README.md", "docs/guide/types.md", "docs/guide/recipes.md", "docs/guide/siblings.md", "docs/guide/strict-keys.md",
 	"docs/guide/transactions.md", "docs/guide/scripts.md", "docs/guide/clients.md", "docs/operate/users.md",
 }
 
