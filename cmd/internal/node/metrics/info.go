@@ -51,9 +51,7 @@ func (m *Collector) Info() []admin.Section {
 	}
 	s.Fields = append(s.Fields, antiEntropyFields(&st)...)
 	s.Fields = append(s.Fields, field("lease_reads", m.LeaseReads))
-	if st.StrictPrefixes != "" {
-		s.Fields = append(s.Fields, field("strict_prefixes", st.StrictPrefixes))
-	}
+	s.Fields = append(s.Fields, field("strict_prefixes", st.StrictPrefixes))
 	memory := admin.Section{Name: "Memory", Fields: []admin.Field{
 		{Name: "used_data", Value: fmt.Sprint(st.Data)}, {Name: "max_data", Value: fmt.Sprint(st.MaxData)},
 	}}

@@ -83,7 +83,7 @@ func TestRestoreMerges(t *testing.T) {
 	wantFailure(t, "Redis", dynaring(t, "restore", dir, "-a", startRedisServer(t).addr, "--merge"), "cannot hold siblings")
 	wantSummary(t, dynaring(t, "restore", dir, "-a", s.addr(), "--merge", "--match", "cart", "--dry-run"), "to merge")
 	wantFailure(t, "a merge", dynaring(t, "restore", dir, "-a", s.addr(), "--merge"),
-		"1 key, as further siblings", `"visits" in database 0: it is a counter`, `"user"`, "only strings are merged")
+		"1 key, as further siblings", `"visits" in database 0: it is or was a counter`, `"user"`, "only strings are merged")
 	wantSummary(t, dynaring(t, "restore", dir, "-a", s.addr(), "--merge", "--match", "cart"), "1 key, skipped")
 	const want = "cart: [bread/false eggs/false milk/false] eggs\nlost: [tea/false] tea\nvisits: [2/false] 2\nuser FIELD name: [bob/false] bob\n"
 	if got := describeSiblings(s, "cart", "lost", "visits", "user FIELD name"); got != want {
