@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -106,8 +105,8 @@ func (r *rig) waitAs(n *node, line string, idle bool) *waiting {
 func TestWaitQueueIsFair(t *testing.T) {
 	// A client tries when it comes, and when it is woken. In a burst, it may be held back once.
 	t.Run("paced pushes", func(t *testing.T) { testWaitQueue(t, 10*time.Millisecond, 3) })
-	// An element whose pop is not stored yet may wake a further client in vain, so only the order is certain.
-	t.Run("racing pushes", func(t *testing.T) { testWaitQueue(t, 0, math.MaxInt32) })
+	// An element whose pop is not stored yet may wake a further client in vain.
+	t.Run("racing pushes", func(t *testing.T) { testWaitQueue(t, 0, 4) })
 }
 
 func testWaitQueue(t *testing.T, betweenPushes time.Duration, maxTries int32) {
