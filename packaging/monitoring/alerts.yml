@@ -18,7 +18,7 @@ groups:
         annotations:
           summary: No other node of {{ $labels.job }} reaches {{ $labels.member }}.
           description: Its keys have one replica fewer. Start it again, or replace it.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-node-died
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#a-node-died
 
       # One alert for each direction. Others have to reach both ends: a node that is dead, frozen or cut off
       # from all gives DynaringNodeDown instead.
@@ -36,7 +36,7 @@ groups:
         annotations:
           summary: The link from {{ $labels.from }} to {{ $labels.member }} in {{ $labels.job }} is cut.
           description: Both nodes are running, and others reach them. Check the firewalls and routes between them, and stop no node meanwhile.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-link-is-cut
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#a-link-is-cut
 
       # No witness is left. A cluster gives no alert if it was taken out of the scrape configuration,
       # or a new one was founded at its addresses.
@@ -56,7 +56,7 @@ groups:
         annotations:
           summary: No member of {{ $labels.job }} answers Prometheus.
           description: Start the nodes again. If they run, check the network and the credentials of Prometheus.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-node-died
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#a-node-died
 
       # The window keeps nodes that restart one after another from adding up to one long outage.
       # A new site, which has never served, is no outage.
@@ -79,7 +79,7 @@ groups:
             {{- with printf "topk(1, dynaring_unavailable_slots{cluster_id='%s'} > 0)" $labels.cluster_id | query }}
             in the slots {{ . | first | label "slots" }}{{ end }}.
             `dynaring cluster status` says which nodes are missing.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#clients-get-errors
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#clients-get-errors
 
       - alert: DynaringRequestsFailing
         expr: |
@@ -94,7 +94,7 @@ groups:
         annotations:
           summary: Over 1% of commands fail at {{ $value }} of the nodes of {{ $labels.job }}.
           description: Clients get NOQUORUM or UNCERTAIN, because replicas are missing or too slow.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#clients-get-errors
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#clients-get-errors
 
       - alert: DynaringManySiblings
         expr: max by (job, namespace, cluster, cluster_id) (dynaring_most_siblings) > 0
@@ -108,7 +108,7 @@ groups:
             {{- with printf "topk(1, dynaring_most_siblings{cluster_id='%s'} > 0)" $labels.cluster_id | query }}
             for {{ . | first | label "key" }}{{ end }}.
             `dynaring cluster status` lists such keys.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-key-has-many-siblings
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#a-key-has-many-siblings
 
       - alert: DynaringDiskFull
         expr: dynaring_node_info and ignoring (cluster_id, member, version) dynaring_disk_full == 1
@@ -118,7 +118,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.member }} in {{ $labels.job }} is full.
           description: The node refuses writes. Delete keys, free space, or enlarge the disk.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-disk-is-full
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#a-disk-is-full
 
       - alert: DynaringMaxDataReached
         expr: dynaring_node_info and ignoring (cluster_id, member, version) dynaring_bound_problem == 1
@@ -128,7 +128,7 @@ groups:
         annotations:
           summary: Node {{ $labels.member }} in {{ $labels.job }} cannot keep to max-data.
           description: Writes get OOM or are slowed, or tombstones fill the disk. dynaring cluster status says which.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#max-data-is-reached
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#max-data-is-reached
 
       # The comparison with the node's own data spares a small node on a large shared disk.
       - alert: DynaringDiskLow
@@ -144,7 +144,7 @@ groups:
         annotations:
           summary: Under 20% of the disk of {{ $labels.member }} in {{ $labels.job }} is free.
           description: Enlarge the disk, or add a node, before writes are refused.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-disk-is-full
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#a-disk-is-full
 
       # "Old" follows --backup-schedule, whatever it is. The age falls with each stored backup, which
       # restarts the wait. Raise `for` if one backup takes longer than this.
@@ -160,7 +160,7 @@ groups:
         annotations:
           summary: The last backup of {{ $labels.job }} is too old.
           description: Backups fail or hang. `dynaring cluster status` names the cause.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-backup-is-old
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#a-backup-is-old
 
       # Backups are made, but one has lost most keys or cannot be verified, or a dump file is stale.
       - alert: DynaringBackupProblem
@@ -175,7 +175,7 @@ groups:
         annotations:
           summary: A backup of {{ $labels.job }} needs attention.
           description: It may have lost keys, or be unverified. `dynaring cluster status` says what to do.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-backup-needs-attention
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#a-backup-needs-attention
 
       # A node that is down or full always lags, and has an alert of its own.
       - alert: DynaringReplicationLag
@@ -193,7 +193,7 @@ groups:
         annotations:
           summary: Replicas in {{ $labels.job }} lag by over ten minutes, although all nodes are up.
           description: Some writes may have fewer replicas than they should.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#replicas-lag
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#replicas-lag
 
       # A node that is down or full, and a site that is away, stall work too, and have alerts of their own.
       - alert: DynaringWorkStalled
@@ -210,7 +210,7 @@ groups:
         annotations:
           summary: Background work of {{ $labels.member }} in {{ $labels.job }} makes no progress.
           description: A change of members or sites, a handoff, a repair or tombstone collection keeps failing. `dynaring cluster status` has the error.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#background-work-is-stalled
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#background-work-is-stalled
 
       - alert: DynaringDataDamaged
         expr: |
@@ -222,7 +222,7 @@ groups:
         annotations:
           summary: "{{ $labels.member }} in {{ $labels.job }} has found damaged data."
           description: Its disk or its memory may be failing.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#rows-are-damaged
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#rows-are-damaged
 
       - alert: DynaringCertificateExpiring
         expr: dynaring_node_info and ignoring (cluster_id, member, version) dynaring_certificate_expiring == 1
@@ -232,7 +232,7 @@ groups:
         annotations:
           summary: A certificate of {{ $labels.member }} in {{ $labels.job }} is about to expire.
           description: Issue a new one. `dynaring cluster status` names the certificate and the date.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#messages-that-need-action
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#messages-that-need-action
 
       # A cut gives one alert in each direction. The nodes of a site that is down give none of their own.
       - alert: DynaringSiteAway
@@ -243,7 +243,7 @@ groups:
         annotations:
           summary: Site {{ $labels.from }} of {{ $labels.job }} does not reach site {{ $labels.site }}.
           description: The link is cut, or the site is down. New writes stay in one site, and databases with a home there cannot be written.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-site-is-away
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#a-site-is-away
 
       # Only the suspension by an operator lasts while the site answers.
       - alert: DynaringSiteSuspended
@@ -256,7 +256,7 @@ groups:
         annotations:
           summary: Replication from site {{ $labels.from }} to site {{ $labels.site }} of {{ $labels.job }} is suspended.
           description: The sites drift apart until an operator resumes it.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-site-is-suspended
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#a-site-is-suspended
 
       - alert: DynaringSiteLag
         expr: |
@@ -270,7 +270,7 @@ groups:
         annotations:
           summary: Site {{ $labels.site }} of {{ $labels.job }} lags over a minute behind site {{ $labels.from }}.
           description: Its clients read old values, and these writes are lost if their site is.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-site-lags
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#a-site-lags
 
       # Raise `for` if your data take longer to cross the link.
       - alert: DynaringSiteLoading
@@ -281,7 +281,7 @@ groups:
         annotations:
           summary: Site {{ $labels.site }} of {{ $labels.job }} is still loading.
           description: It serves no clients, and no site collects tombstones. `dynaring cluster status` says what it waits for.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-change-of-sites-is-stuck
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#a-change-of-sites-is-stuck
 
       - alert: DynaringHomeMoving
         expr: max by (job, namespace, cluster, cluster_id, site) (dynaring_site_home_moving) == 1
@@ -291,4 +291,4 @@ groups:
         annotations:
           summary: The move of a home to site {{ $labels.site }} of {{ $labels.job }} does not end.
           description: Writes to its databases get READONLY in every site. `dynaring cluster status` says what it waits for.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-change-of-sites-is-stuck
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#a-change-of-sites-is-stuck

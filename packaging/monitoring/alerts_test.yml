@@ -29,7 +29,7 @@ tests:
             exp_annotations:
               summary: No other node of db reaches db-2.
               description: Its keys have one replica fewer. Start it again, or replace it.
-              runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-node-died
+              runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#a-node-died
     promql_expr_test:
       - expr: &firing count by (alertname, cluster_id, member) (ALERTS{alertstate="firing"})
         eval_time: 10m
@@ -93,7 +93,7 @@ tests:
             exp_annotations:
               summary: The link from n1 to n2 in db is cut.
               description: Both nodes are running, and others reach them. Check the firewalls and routes between them, and stop no node meanwhile.
-              runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-link-is-cut
+              runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#a-link-is-cut
     promql_expr_test:
       - expr: *firing
         eval_time: 10m
@@ -188,7 +188,7 @@ tests:
             exp_annotations:
               summary: 2 of the nodes of  cannot serve every key.
               description: Their clients get errors in the slots 64-127. `dynaring cluster status` says which nodes are missing.
-              runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#clients-get-errors
+              runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#clients-get-errors
     promql_expr_test:
       - expr: *firing
         eval_time: 40m
@@ -215,7 +215,7 @@ tests:
             exp_annotations:
               summary: A key of  has 45 siblings.
               description: At --max-siblings, DPUT is refused for key "cart" in database 0. `dynaring cluster status` lists such keys.
-              runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-key-has-many-siblings
+              runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#a-key-has-many-siblings
       - eval_time: 8m
         alertname: DynaringManySiblings
 

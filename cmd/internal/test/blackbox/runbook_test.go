@@ -10,8 +10,7 @@ import (
 )
 
 const (
-	runbooksPage = "docs/operate/runbooks.md"
-	messagesPage = "docs/operate/status-messages.md"
+	runbooksPage = "docs/operate/troubleshooting.md"
 	metricsPage  = "docs/reference/metrics.md"
 	statusPage   = "docs/reference/status.md"
 	errorsPage   = "docs/reference/errors.md"
@@ -30,7 +29,7 @@ var operatorTexts = []struct {
 	page    string
 	entry   func(match string) string
 }{
-	{"a line of cluster status", "cmd/internal/node/status/report", regexp.MustCompile(`\b(?:do|wait)\("([^"]*[a-z][^"]*)"|\bWhat: +"([^"]+)"`), 18, messagesPage, fixedPart},
+	{"a line of cluster status", "cmd/internal/node/status/report", regexp.MustCompile(`\b(?:do|wait)\("([^"]*[a-z][^"]*)"|\bWhat: +"([^"]+)"`), 18, runbooksPage, fixedPart},
 	{"a metric", "cmd/internal/node/metrics", regexp.MustCompile(`\b(?:gauge|counter|desc)\("(\w+)"|NewDesc\("dynaring_(\w+)"`), 35, metricsPage, metricName},
 	{"an INFO field", "cmd/internal/node/metrics", regexp.MustCompile(`\b(?:now|total)\("(\w+)"|\bname: "(\w+)"`), 24, infoPage, metricName},
 	{"a metric", "cmd/internal/node/metrics", regexp.MustCompile(`\btotal\("(\w+)"`), 13, metricsPage,

@@ -66,7 +66,7 @@ Refuses a site that could never join the others, or would found a second cluster
 {{- end }}
 
 {{/*
-Refuses a memory limit below two thirds of what docs/operate/deploy.md plans for the cache: the
+Refuses a memory limit below two thirds of what docs/operate/sizing.md plans for the cache: the
 kernel would kill the node once the cache fills. Above that, the node's own warning is enough.
 */}}
 {{- define "dynaring.checkMemory" -}}

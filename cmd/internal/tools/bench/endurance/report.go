@@ -25,7 +25,7 @@ const mebibyte = 1 << 20
 // The goals of a run.
 const (
 	maxGrowth      = 1.2  // of each cost, from the second tenth to the last; the first fills the caches
-	diskAllowance  = 1024 // MiB beyond twice the live data, as docs/operate/deploy.md plans
+	diskAllowance  = 1024 // MiB beyond twice the live data, as docs/operate/sizing.md plans
 	minRateShare   = 0.95
 	maxFailedShare = 0.001
 )
