@@ -32,7 +32,7 @@ func (a *awareClient) where() string                { return a.name }
 func (a *awareClient) ask(args ...any) (any, error) { return a.do(args...) }
 func (a *awareClient) close()                       {}
 
-// awareClients returns all cluster-aware clients, set up as docs/guide/clients.md shows. They may
+// awareClients returns all cluster-aware clients, set up as docs/guide/libraries.md shows. They may
 // start at any of the nodes.
 func awareClients(t *testing.T, nodes []*server) []*awareClient {
 	t.Helper()

@@ -162,7 +162,7 @@ func normalised(text string) string {
 // pagesWithExamples are the pages whose examples need only a cluster of three nodes.
 var pagesWithExamples = []string{
 	"README.md", "docs/guide/types.md", "docs/guide/recipes.md", "docs/guide/siblings.md", "docs/guide/strict-keys.md",
-	"docs/guide/transactions.md", "docs/guide/scripts.md", "docs/guide/clients.md", "docs/operate/users.md",
+	"docs/guide/transactions.md", "docs/guide/scripts.md", "docs/guide/connect.md", "docs/operate/users.md",
 }
 
 // slowReply matches the line that redis-cli adds to a reply that has taken over half a second.
@@ -190,7 +190,7 @@ func TestDocuments(t *testing.T) {
 	}
 }
 
-// TestExampleFiles runs the programs to which docs/guide/clients.md links.
+// TestExampleFiles runs the programs to which docs/guide/connect.md links.
 func TestExampleFiles(t *testing.T) {
 	t.Parallel()
 	const dir, want = "testdata/clients/examples", "2 bread,milk\n"

@@ -141,7 +141,7 @@ func TestManualNamesItsTests(t *testing.T) {
 			folders[m[1]] = append(folders[m[1]], path.Dir(file))
 		}
 	}
-	for _, page := range []string{"docs/guide/consistency.md", "docs/guide/frameworks.md", "docs/operate/durability.md", "docs/design/dynamo.md"} {
+	for _, page := range []string{"docs/reference/failure-modes.md", "docs/guide/libraries.md", "docs/operate/durability.md", "docs/design/dynamo.md"} {
 		var rows string
 		for _, table := range tableOfTests.FindAllStringSubmatch(readFile(t, page), -1) {
 			rows += table[1]

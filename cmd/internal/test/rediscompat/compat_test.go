@@ -160,7 +160,7 @@ them with those of a redis-server, in RESP2 and RESP3. Two differences hold thro
 - The fields of a hash and the members of a set come in another order.
 - Where Redis has changed a reply since 7.0, dynaring answers as 7.0 does, but adds the fields that newer releases have added.
 
-[Consistency](../guide/consistency.md) describes what differs when nodes fail or writes are concurrent. This page is
+[Guarantees](../guide/guarantees.md) describes what differs when nodes fail or writes are concurrent. This page is
 generated from the command table and the tests: do not edit it.
 
 ## Missing

@@ -24,7 +24,7 @@ var exceptions = map[string]string{
 	"requests in flight":       "Requests in flight at that node, also those forwarded to it, are [uncertain]",
 	"sloppy quorum":            "Each side sees only its own writes.",
 	"suspension":               "the other site's value survives even if it is older",
-	"two sides":                "Two clients can then take the same lock, or pop the same job.",
+	"two sides":                "Two clients can both take a lock, pass `WATCH`, pop the same job",
 	"unconfirmed clock":        "goes by its own clock until a majority agrees on the time",
 	"unconfirmed pop":          "a pop is answered even if no second site confirms it",
 	"unsynced writes":          "With `interval`, the last second of writes is lost",
@@ -43,7 +43,7 @@ func TestManualAllowsExceptions(t *testing.T) {
 			}
 		}
 	}
-	page := readUnwrapped(t, "../../../../docs/guide/consistency.md")
+	page := readUnwrapped(t, "../../../../docs/reference/failure-modes.md")
 	for name, sentence := range exceptions {
 		if !strings.Contains(page, sentence) {
 			t.Errorf("%s: the table of guarantees does not say %q", name, sentence)
@@ -65,7 +65,7 @@ func TestGuaranteesNameTheirTests(t *testing.T) {
 		}
 		return nil
 	}))
-	page := readUnwrapped(t, "../../../../docs/guide/consistency.md")
+	page := readUnwrapped(t, "../../../../docs/reference/failure-modes.md")
 	for _, named := range regexp.MustCompile("`(Test\\w+)/?(\\w*)`").FindAllStringSubmatch(page, -1) {
 		if !strings.Contains(tests.String(), "func "+named[1]+"(") {
 			t.Errorf("there is no %s", named[0])

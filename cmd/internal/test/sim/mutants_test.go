@@ -109,7 +109,7 @@ func TestMutationsApply(t *testing.T) {
 // Each row of the table of guarantees has a mutation that random clients catch, with the seeds of CI.
 func TestGuaranteesHaveMutants(t *testing.T) {
 	_, all := mutations(t)
-	_, table, _ := strings.Cut(readUnwrapped(t, "../../../../docs/guide/consistency.md"), "## Guarantees")
+	_, table, _ := strings.Cut(readUnwrapped(t, "../../../../docs/reference/failure-modes.md"), "## Guarantees")
 	table, _, _ = strings.Cut(table, "## ")
 	rows := regexp.MustCompile(`\| \| \*\*([^*]+)`).FindAllStringSubmatch(table, -1)
 	if len(rows) == 0 {
