@@ -247,7 +247,7 @@ scale-ring: ## Rings and gossip of a cluster of MEMBERS (1000), as in docs/desig
 gray: ## Have one of three or five real nodes fail in each of many ways, briefly and for good, and print what that costs their clients: needs root, and twenty minutes
 	DYNARING_TEST_LEVEL=long go test -vet=off -count=1 -v -timeout 1h -run '^Test(Hiccups|GrayFailure)$$' $(BLACKBOX)
 
-clients: deps lint-clients ## Put every client library (or ONLY some, as in Jedis|fred) through failures of three and five nodes, and of Redis, and print the table of docs/guide/libraries.md: needs cargo
+clients: deps lint-clients ## Put every client library (or ONLY some, as in Jedis|fred) through failures of three and five nodes, and of Redis, and print their table in docs/reference/performance.md: needs cargo
 	cd $(CLIENTS)/rust; cargo fmt --check; cargo clippy -q --locked --all-targets --target-dir '$(CURDIR)/bin/clients/rust' -- -D warnings
 	DYNARING_TEST_LEVEL=long DYNARING_TEST_PROGRAMS=required DYNARING_TEST_LIBRARIES='$(ONLY)' \
 	  go test -vet=off -count=1 -v -timeout 1h -run '^Test(Libraries|ExampleFiles)$$' $(BLACKBOX)

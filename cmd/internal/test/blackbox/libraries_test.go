@@ -23,7 +23,7 @@ const (
 	steadyRounds = 10
 )
 
-// TestLibraries runs the rows of the table in docs/guide/libraries.md side by side, while nodes are
+// TestLibraries runs the rows of the table in docs/reference/performance.md side by side, while nodes are
 // killed, stopped and started. Each client has to recover, lose no acknowledged write, and then pass
 // its driver's checks of features.
 //

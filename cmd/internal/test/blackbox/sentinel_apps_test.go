@@ -20,7 +20,7 @@ import (
 )
 
 // sentinelLibrary is a program in testdata/clients that works through Sentinel, with the settings
-// of docs/guide/sentinel.md. Its last argument is its sentinelSettings. In each round, until
+// of docs/guide/libraries.md. Its last argument is its sentinelSettings. In each round, until
 // it is killed, it adds the next number N to a set, or sends it to a job queue. It prints
 // "acked N" or "failed REASON", and the worker of a job queue prints "done N". Those in
 // JavaScript and PHP also read from the nodes that SENTINEL REPLICAS lists. A result that

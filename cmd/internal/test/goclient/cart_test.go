@@ -103,7 +103,7 @@ func TestGuideQuotesTheCart(t *testing.T) {
 		}
 		return text
 	}
-	sources := map[string]string{"go": read("siblings/examples/cart/*.go"), "python": read("siblings/examples/cart.py")}
+	sources := map[string]string{"go": read("siblings/examples/cart/*.go") + read("siblings/example_test.go"), "python": read("siblings/examples/cart.py")}
 	excerpts := regexp.MustCompile("(?s)```(go|python)\n(.*?)```").FindAllStringSubmatch(read("docs/guide/siblings.md"), -1)
 	if len(excerpts) == 0 {
 		t.Error("the guide has no excerpt")

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// exceptions are the sentences in the table of guarantees that allow the simulation to leave out a check or a workload
+// exceptions are the sentences in the page of failure modes that allow the simulation to leave out a check or a workload
 // under some fault. The comment at such a place names its exception in parentheses.
 var exceptions = map[string]string{
 	"commands that read first": "also need an owner of the key",
@@ -21,11 +21,11 @@ var exceptions = map[string]string{
 	"no majority of clocks":    "Without a majority, keys expire earlier on some nodes.",
 	"outdated copy":            "reaches no majority, nobody notices that the copy is outdated",
 	"partial failure":          "a partial failure can cause errors for three seconds",
-	"requests in flight":       "Requests in flight at that node, also those forwarded to it, are [uncertain]",
+	"requests in flight":       "If they are in flight at the failing node, even forwarded by another node, they are uncertain.",
 	"sloppy quorum":            "Each side sees only its own writes.",
 	"suspension":               "the other site's value survives even if it is older",
 	"two sides":                "Two clients can both take a lock, pass `WATCH`, pop the same job",
-	"unconfirmed clock":        "goes by its own clock until a majority agrees on the time",
+	"unconfirmed clock":        "uses its own clock until a majority agrees on the time",
 	"unconfirmed pop":          "a pop is answered even if no second site confirms it",
 	"unsynced writes":          "With `interval`, the last second of writes is lost",
 }
@@ -46,7 +46,7 @@ func TestManualAllowsExceptions(t *testing.T) {
 	page := readUnwrapped(t, "../../../../docs/reference/failure-modes.md")
 	for name, sentence := range exceptions {
 		if !strings.Contains(page, sentence) {
-			t.Errorf("%s: the table of guarantees does not say %q", name, sentence)
+			t.Errorf("%s: the page of failure modes does not say %q", name, sentence)
 		}
 		if !used[name] {
 			t.Errorf("no comment names the exception %q", name)
@@ -54,7 +54,7 @@ func TestManualAllowsExceptions(t *testing.T) {
 	}
 }
 
-// The tests that the table of guarantees names exist, and CI runs its scenarios.
+// The tests that the page of failure modes names exist, and CI runs its scenarios.
 func TestGuaranteesNameTheirTests(t *testing.T) {
 	t.Parallel()
 	var tests strings.Builder
