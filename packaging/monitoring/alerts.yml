@@ -96,6 +96,24 @@ groups:
           description: Clients get NOQUORUM or UNCERTAIN, because replicas are missing or too slow.
           runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#clients-get-errors
 
+      # Each kind of command counts by itself, so that many fast reads do not hide a slow queue. Below one
+      # command a second, a p99 means little. Set the 0.1 seconds to what your clients need.
+      - alert: DynaringHighLatency
+        expr: |
+          count by (job, namespace, cluster, cluster_id) (
+            dynaring_node_info and ignoring (cluster_id, member, version, kind) (
+              histogram_quantile(0.99, rate(dynaring_command_duration_seconds_bucket{kind=~"read|write|transaction|script"}[5m])) > 0.1
+              and rate(dynaring_command_duration_seconds_count[5m]) > 1
+            )
+          )
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The p99 latency is over 100 ms at {{ $value }} of the nodes of {{ $labels.job }}.
+          description: Reads, writes, transactions or scripts are slow. Start with `dynaring cluster status` and DCLUSTER SLOWLOG.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/slow.md#find-the-cause
+
       - alert: DynaringManySiblings
         expr: max by (job, namespace, cluster, cluster_id) (dynaring_most_siblings) > 0
         for: 1m
@@ -126,7 +144,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Node {{ $labels.member }} in {{ $labels.job }} cannot keep to max-data.
+          summary: Node {{ $labels.member }} in {{ $labels.job }} cannot stay within max-data.
           description: Writes get OOM or are slowed, or tombstones fill the disk. dynaring cluster status says which.
           runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#max-data-is-reached
 
@@ -232,7 +250,7 @@ groups:
         annotations:
           summary: A certificate of {{ $labels.member }} in {{ $labels.job }} is about to expire.
           description: Issue a new one. `dynaring cluster status` names the certificate and the date.
-          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/troubleshooting.md#messages-that-need-action
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/tls.md#renewal
 
       # A cut gives one alert in each direction. The nodes of a site that is down give none of their own.
       - alert: DynaringSiteAway

@@ -253,6 +253,52 @@ tests:
         exp_samples:
           - {labels: '{alertname="DynaringRequestsFailing",cluster_id="a1"}', value: 1}
 
+  - name: 2% of the scripts are slow in a1; b1 has 0.5% of slow writes, and slow scans; c1 is nearly idle; d1 is slow for five minutes
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{job="db",instance="1",cluster_id="a1",member="n1"}', values: 1x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="1",kind="read",le="0.1"}', values: 0+100000x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="1",kind="read",le="0.25"}', values: 0+100000x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="1",kind="read",le="+Inf"}', values: 0+100000x30}
+      - {series: 'dynaring_command_duration_seconds_count{job="db",instance="1",kind="read"}', values: 0+100000x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="1",kind="script",le="0.1"}', values: 0+980x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="1",kind="script",le="0.25"}', values: 0+1000x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="1",kind="script",le="+Inf"}', values: 0+1000x30}
+      - {series: 'dynaring_command_duration_seconds_count{job="db",instance="1",kind="script"}', values: 0+1000x30}
+      - {series: 'dynaring_node_info{job="db",instance="2",cluster_id="b1",member="n1"}', values: 1x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="2",kind="write",le="0.1"}', values: 0+995x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="2",kind="write",le="0.25"}', values: 0+1000x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="2",kind="write",le="+Inf"}', values: 0+1000x30}
+      - {series: 'dynaring_command_duration_seconds_count{job="db",instance="2",kind="write"}', values: 0+1000x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="2",kind="keyspace",le="0.1"}', values: 0x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="2",kind="keyspace",le="0.25"}', values: 0+1000x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="2",kind="keyspace",le="+Inf"}', values: 0+1000x30}
+      - {series: 'dynaring_command_duration_seconds_count{job="db",instance="2",kind="keyspace"}', values: 0+1000x30}
+      - {series: 'dynaring_node_info{job="db",instance="3",cluster_id="c1",member="n1"}', values: 1x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="3",kind="write",le="0.1"}', values: 0x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="3",kind="write",le="0.25"}', values: 0+10x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="3",kind="write",le="+Inf"}', values: 0+10x30}
+      - {series: 'dynaring_command_duration_seconds_count{job="db",instance="3",kind="write"}', values: 0+10x30}
+      - {series: 'dynaring_node_info{job="db",instance="4",cluster_id="d1",member="n1"}', values: 1x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="4",kind="write",le="0.1"}', values: 0+1000x10 10000x4 11000+1000x14}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="4",kind="write",le="0.25"}', values: 0+1000x30}
+      - {series: 'dynaring_command_duration_seconds_bucket{job="db",instance="4",kind="write",le="+Inf"}', values: 0+1000x30}
+      - {series: 'dynaring_command_duration_seconds_count{job="db",instance="4",kind="write"}', values: 0+1000x30}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: DynaringHighLatency
+        exp_alerts:
+          - exp_labels: {severity: warning, job: db, cluster_id: a1}
+            exp_annotations:
+              summary: The p99 latency is over 100 ms at 1 of the nodes of db.
+              description: Reads, writes, transactions or scripts are slow. Start with `dynaring cluster status` and DCLUSTER SLOWLOG.
+              runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/slow.md#find-the-cause
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="DynaringHighLatency",cluster_id="a1"}', value: 1}
+
   - name: n1 fills its disk; n2 is small, on a disk that others have filled
     interval: 1m
     input_series:

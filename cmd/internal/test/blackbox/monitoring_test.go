@@ -191,28 +191,27 @@ func TestAlertRules(t *testing.T) {
 	}
 }
 
-// TestAlertsHaveRunbooks: each alert links to a section of the runbooks, and has a scenario.
+// anchorsOf returns the anchors of a page's sections.
+func anchorsOf(t *testing.T, page string) (anchors []string) {
+	t.Helper()
+	for _, heading := range regexp.MustCompile(`(?m)^##+ (.+)$`).FindAllStringSubmatch(manualPage(t, page), -1) {
+		anchors = append(anchors, strings.ToLower(strings.Join(strings.Fields(heading[1]), "-")))
+	}
+	return anchors
+}
+
+// TestAlertsHaveRunbooks: each alert links to a section of a page for operators, and has a scenario.
 func TestAlertsHaveRunbooks(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join(root, runbooksPage))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var anchors []string
-	for line := range strings.Lines(string(page)) {
-		if heading, ok := strings.CutPrefix(line, "## "); ok {
-			anchors = append(anchors, strings.ToLower(strings.Join(strings.Fields(heading), "-")))
-		}
-	}
-	link := regexp.MustCompile(`runbook_url: https://\S+/` + runbooksPage + `#(\S+)`)
+	link := regexp.MustCompile(`runbook_url: https://\S+/(docs/operate/[^#\s]+)#(\S+)`)
 	rules := strings.Split(monitoringFile(t, "alerts.yml"), "- alert: ")[1:]
 	if len(rules) == 0 {
 		t.Fatal("no rule was found")
 	}
 	for _, rule := range rules {
 		name, _, _ := strings.Cut(rule, "\n")
-		if found := link.FindStringSubmatch(rule); found == nil || !slices.Contains(anchors, found[1]) {
-			t.Errorf("%s links to no section of %s: %q", name, runbooksPage, found)
+		if found := link.FindStringSubmatch(rule); found == nil || !slices.Contains(anchorsOf(t, found[1]), found[2]) {
+			t.Errorf("%s links to no section of the manual: %q", name, found)
 		}
 		if !strings.Contains(monitoringFile(t, "alerts_test.yml"), `alertname="`+name+`"`) {
 			t.Errorf("%s fires in no scenario of alerts_test.yml", name)
