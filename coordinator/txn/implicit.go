@@ -168,14 +168,15 @@ func (m *Message) queueTTL() time.Duration {
 	return LockTTL
 }
 
-// watchCoordinator ends a transaction once a prober misses its coordinator too. That is safe at any time: see
-// rule 8 of package leadership.
+// watchCoordinator ends a transaction once a prober misses its coordinator too, or the coordinator is ejected and its epoch
+// revoked: the members then refuse its commit record, and its own disk may hang. That is safe at any time: see rule 8 of package leadership.
 func (p *Participant) watchCoordinator(id wire.TxnID, l *lockHolder) {
-	if !p.router.Status(l.coordinator).IsSuspected() {
+	switch status := p.router.Status(l.coordinator); {
+	case status.IsEjected() && l.epoch != 0 && p.Leadership.Epochs().IsRevoked(l.coordinator, l.epoch):
+	case !status.IsSuspected():
 		p.callAsync(l.coordinator, &Message{Kind: MsgRenew}, func(Response, error) {}) // only an unanswered call raises a suspicion
 		return
-	}
-	if !p.Leadership.IsAbsent(l.coordinator) {
+	case !p.Leadership.IsAbsent(l.coordinator):
 		return
 	}
 	p.locks.mu.Lock()
