@@ -75,7 +75,7 @@ func enoughSources(p *ring.Preference, w int, owners []string) bool {
 				n++
 			}
 		}
-		if n < min(len(g.Owners), sourcesForWidth(g.Width, min(w, g.Width/2+1))) {
+		if n < min(len(g.Owners), sourcesForWidth(g.Width, min(w, ring.Majority(g.Width)))) {
 			return false
 		}
 	}

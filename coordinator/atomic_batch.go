@@ -17,8 +17,9 @@ import (
 // reads ends with its command, so that reads of one key need not go to the leader.
 func (p *Pipeline) atomicBatchLen(calls []command.Call, where placement) (n int) {
 	oneCommand := where == byClass && calls[0].Class == command.Reading && calls[0].Merge != command.MergeNone
+	isStrict := p.hasStrictKey(calls)
 	for n = 1; n < len(calls) && calls[n].Err == nil && sameAtomicBatch(&calls[0], &calls[n]); n++ {
-		if !calls[n].Continues && (oneCommand || p.hasStrictKey(calls[n:]) != p.hasStrictKey(calls)) {
+		if !calls[n].Continues && (oneCommand || p.hasStrictKey(calls[n:]) != isStrict) {
 			break
 		}
 	}

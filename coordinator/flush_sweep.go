@@ -79,7 +79,7 @@ func (p *Pipeline) newFlushSweep(c *dblock.Claim, r *flushRecord) *flushSweep {
 // still holds its redo record.
 func (p *Pipeline) FinishFlush(ctx context.Context, c dblock.Claim) error {
 	s := p.newFlushSweep(&c, nil)
-	majority := p.Env.Owners()/2 + 1
+	majority := ring.Majority(p.Env.Owners())
 	s.p.R, s.p.W = majority, majority
 	stored, err := s.p.AskAnyType(ctx, command.Request{DB: s.key.DB, Args: [][]byte{[]byte(command.FlushRecord), s.key.Key}})
 	if err != nil || stored[0].IsNull() {

@@ -62,6 +62,9 @@ type Group struct {
 	Width  int // as Preference.Width
 }
 
+// Majority returns how many of some owners or members are more than half of them.
+func Majority(of int) int { return of/2 + 1 }
+
 // Enough returns how many of the Owners must be asked so that any subset of that size includes
 // want(width) owners of each group.
 func (p *Preference) Enough(want func(width int) int) int {

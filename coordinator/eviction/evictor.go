@@ -259,7 +259,7 @@ func (e *Evictor) dropChanged(keys []victim) []victim {
 // repair before it answers. It asks a majority, as R may be 1.
 func (e *Evictor) repairKeys(ctx context.Context, keys []victim) error {
 	p := e.opts.Pipeline
-	p.R, p.Leaderless = e.opts.Ring().Lookup(0).Width/2+1, true
+	p.R, p.Leaderless = ring.Majority(e.opts.Ring().Lookup(0).Width), true
 	defer func() { p.R, p.Leaderless = 0, false }()
 	return e.runOnEach(ctx, keys, func(v *victim) command.Request {
 		return command.Request{DB: v.key.DB, Args: [][]byte{[]byte(command.Watch), v.key.Key}}

@@ -64,7 +64,7 @@ func (e *Evictor) hasMajority(slot uint16) bool {
 				up++
 			}
 		}
-		return up <= g.Width/2
+		return up < ring.Majority(g.Width)
 	})
 }
 

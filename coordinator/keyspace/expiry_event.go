@@ -7,8 +7,8 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
-	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -87,7 +87,7 @@ func (sc *Scanner) confirmExpired(ctx context.Context, expired []expiry) (unconf
 // that is more.
 func (sc *Scanner) readMajority(ctx context.Context, expired []expiry) []quorum.Read {
 	width := sc.router.Ring().Lookup(0).Width
-	r := max(sc.router.ReadQuorum(0, width), changefeed.Majority(width))
+	r := max(sc.router.ReadQuorum(0, width), ring.Majority(width))
 	reads := make([]quorum.Read, len(expired))
 	for i, x := range expired {
 		reads[i] = quorum.Read{Key: x.key(), R: r, Projection: version.Projection{Head: true, Bytes: version.NoBytes}}

@@ -7,6 +7,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 )
 
 // This file connects reads and writes to the change feed, which invalidates client-side caches
@@ -37,7 +38,7 @@ func (q *Quorums) IsNeededToAnnounce(slot uint16) bool {
 			others++
 		}
 	}
-	return others < changefeed.Majority(len(owners)) && slices.Contains(owners, q.router.Self())
+	return others < ring.Majority(len(owners)) && slices.Contains(owners, q.router.Self())
 }
 
 // reportSloppyRead tells the feed if a group has met its quorum with fewer owners than

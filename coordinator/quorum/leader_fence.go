@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/leadership"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
@@ -18,7 +19,7 @@ import (
 // that promises nothing, and only has to be met.
 func (t tally) hasOwnerMajority(set uint64, width int) bool {
 	t.loose, t.expected = false, 0
-	return t.need < 2 || t.votes(set&^t.fallbacks) >= min(t.need, width/2+1)
+	return t.need < 2 || t.votes(set&^t.fallbacks) >= min(t.need, ring.Majority(width))
 }
 
 // mayReplace is rule 2: it reports whether fallbacks count in place of some owners that have not answered. If only this

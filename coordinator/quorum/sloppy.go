@@ -113,7 +113,7 @@ func (q *Quorums) strictQuorum(v *route.View, p *ring.Preference) int {
 		}
 		least = min(least, healthy)
 	}
-	return max(least, p.Width/2+1)
+	return max(least, ring.Majority(p.Width))
 }
 
 // conclusive reports whether a group's answers decide each of its items: an owner has answered,

@@ -40,7 +40,7 @@ func majorityOf(p *ring.Preference) int {
 	for _, g := range p.Groups {
 		width = max(width, g.Width)
 	}
-	return width/2 + 1
+	return ring.Majority(width)
 }
 
 // StrictMajority returns how many owners a write of a strict key needs in a ring; 0: no key is strict.

@@ -8,6 +8,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 )
 
 // This file deduplicates reports: it turns the reports of a key's owners into one announcement
@@ -116,7 +117,7 @@ func (d *deduper) stateOf(now time.Time, from string, c *wire.Change, owners []s
 			reachable++
 		}
 	}
-	if reachable < Majority(len(owners)) {
+	if reachable < ring.Majority(len(owners)) {
 		return nil
 	}
 	s := &state{id: id, key: c.Key, owners: owners, first: now, votes: make([]vote, 0, len(owners))}
@@ -164,7 +165,7 @@ func (d *deduper) addVote(s *state, key wire.Key, v vote) {
 // of its origin, which names the client. An expiry needs all owners, as each goes by its own
 // clock.
 func (d *deduper) isComplete(s *state) bool {
-	if len(s.votes) < Majority(len(s.owners)) {
+	if len(s.votes) < ring.Majority(len(s.owners)) {
 		return false
 	}
 	for i := range s.votes {

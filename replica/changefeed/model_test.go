@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 )
 
 // writes is a set of writes to the model's one key. It is also the digest of a replica that has them.
@@ -173,7 +174,7 @@ func (m *model) acknowledge(w writes) {
 
 // read has a client read from any owners: just enough to meet each majority, or one.
 func (m *model) read(client int, weak bool) {
-	answers := len(m.names) - Majority(len(m.names)) + 1
+	answers := len(m.names) - ring.Majority(len(m.names)) + 1
 	if weak {
 		answers = 1
 	}
@@ -253,7 +254,7 @@ func (m *model) settle() {
 				copies++
 			}
 		}
-		if copies >= Majority(len(m.names)) {
+		if copies >= ring.Majority(len(m.names)) {
 			m.holds(w, copies == len(m.names))
 		}
 	}

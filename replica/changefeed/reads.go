@@ -13,13 +13,9 @@ import (
 // read.
 const readMemory = 2 * stateMemory
 
-// Majority returns how many of a slot's owners must have stored a change before it is
-// announced.
-func Majority(owners int) int { return owners/2 + 1 }
-
 // IsWeak reports whether a read with that many answers can miss a write that a majority of the
 // owners has stored.
-func IsWeak(answers, owners int) bool { return answers+Majority(owners) <= owners }
+func IsWeak(answers, owners int) bool { return answers+ring.Majority(owners) <= owners }
 
 // WeakRead is called before this node's replica serves a read that [IsWeak]. For a while,
 // subscribers then announce everything that the replica stores in the slot, even if other

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
@@ -68,7 +69,7 @@ func (in *inbox) setFilter(filter *wire.ChangeFilter) {
 	for s, holders := range in.skipped.inAddedSlots(in.filter.Swap(filter), filter) {
 		id, owners := stateID{s.Key, s.Digest}, in.owners(s.Slot)
 		having := passing(owners, func(owner *string) bool { return slices.Contains(holders, *owner) })
-		if len(having) >= Majority(len(owners)) && len(filter.Keys) == 0 && in.dedupe.states[id] == nil {
+		if len(having) >= ring.Majority(len(owners)) && len(filter.Keys) == 0 && in.dedupe.states[id] == nil {
 			wakeup.Signal(in.wake)
 			in.dedupe.remember(&state{id: id, owners: owners, first: time.Now(), phase: visible})
 		}

@@ -104,7 +104,7 @@ func (p *poll) granted() (agreed, enough int) {
 		}
 	}
 	all := len(p.addrs) - len(p.answers) + len(nodes)
-	return len(yes), all/2 + 1
+	return len(yes), ring.Majority(all)
 }
 
 // hasMajority reports whether a majority agreed.
