@@ -106,7 +106,7 @@ func TestLimitsAreDocumented(t *testing.T) {
 	t.Parallel()
 	const root = "../../../.."
 	s := readSource(t, root)
-	pages, err := fs.Glob(repository, "docs/reference/*limits.md")
+	pages, err := fs.Glob(repository, "docs/*/*limits.md")
 	if len(pages) == 0 {
 		t.Fatalf("there is no page of limits (%v)", err)
 	}

@@ -113,7 +113,7 @@ const commandsIntro = `# Commands
 
 dynaring announces Redis %s, and has all of its commands but [a few](differences.md#missing). It has no JSON, search,
 vectors or time series. A command behaves as in Redis unless [Differences from Redis](differences.md) says otherwise,
-and its row here links to that page. A multi-key command is atomic across hash slots,
+as it does of KEYS and SCAN. A multi-key command is atomic across hash slots,
 [within limits](../guide/transactions.md#limits); see also [all limits](limits.md).
 
 Commands marked ‡ come from Redis 8 or Valkey 9. So do these options: IFEQ and its relatives in SET, DIFF and its
@@ -155,8 +155,9 @@ func commandsPage(server *resp.Server) []byte {
 const differencesIntro = `# Differences from Redis
 
 [Commands](commands.md) give the replies and errors of Redis, byte for byte, except as this page says. A test compares
-them with those of a redis-server, in RESP2 and RESP3. Two differences hold throughout:
+them with those of a redis-server, in RESP2 and RESP3. These differences hold throughout:
 
+- KEYS, SCAN and DBSIZE are not isolated from concurrent writes. They [cover](../guide/connect.md#modes-and-ports) all keys, but at a cluster port only one master's slots.
 - The fields of a hash and the members of a set come in another order.
 - Where Redis has changed a reply since 7.0, dynaring answers as 7.0 does, but adds the fields that newer releases have added.
 
