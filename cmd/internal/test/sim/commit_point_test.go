@@ -73,6 +73,19 @@ func (c trappedConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// atFirstCopy calls send, and returns when the leader sends its first copy, just after a fault. An earlier fault could keep the leader
+// from getting that far, because it reads a quorum first unless it has a lease.
+func (h *heldRun) atFirstCopy(send, fault func()) {
+	h.t.Helper()
+	isSent := h.trap.arm(fault)
+	send()
+	select {
+	case <-isSent:
+	case <-time.After(quiet):
+		h.t.Fatal("the leader has sent no copy")
+	}
+}
+
 // strand returns when the writes of send are held at eu1, which will never hear of an admission. Of the followers, only
 // admitter has their copies; "": none.
 func (h *heldRun) strand(admitter string, send func()) {
@@ -81,18 +94,12 @@ func (h *heldRun) strand(admitter string, send func()) {
 	for _, node := range followers {
 		h.Net.SetDelay("eu1", node, copyDelay, copyDelay)
 	}
-	time.Sleep(quiet)             // until the tails have no earlier copies
-	isSent := h.trap.arm(func() { // no earlier, because the leader may read a quorum first
+	time.Sleep(quiet) // until the tails have no earlier copies
+	h.atFirstCopy(send, func() {
 		for _, node := range allBut(followers, admitter) {
 			h.Net.CutOneWay("eu1", node)
 		}
 	})
-	send()
-	select {
-	case <-isSent:
-	case <-time.After(quiet):
-		h.t.Fatal("the leader has sent no copy")
-	}
 	time.Sleep(copyDelay / 2)
 	for _, node := range followers {
 		h.Net.CutOneWay(node, "eu1")
@@ -239,6 +246,8 @@ func TestUnadmittedWriteNeverSurfaces(t *testing.T) {
 // Followers store a write, and invalidate its key, while the leader still holds it. A client that reads again at once must
 // not keep the leader's old value. eu4 is no owner, and its links are well.
 func TestCacheBesideHeldWrite(t *testing.T) {
+	// A healed link stalls for up to 300 ms more. Several such stalls among ten rounds of health checks would eject eu1.
+	const betweenCuts = 2 * time.Second
 	besideHeldWrite(t, 4, 0, func(h *heldRun) {
 		wantCached, stop := h.cacheAt(h.counter, h.Names()...)
 		defer stop()
@@ -249,8 +258,11 @@ func TestCacheBesideHeldWrite(t *testing.T) {
 				for _, form := range []string{"SET KEY VALUE", "INCR KEY", "MSET KEY VALUE KEY.other 1"} {
 					value++
 					command := strings.NewReplacer("KEY", h.counter, "VALUE", fmt.Sprint(value)).Replace(form)
-					h.mustFault(h.t, "cut-one-way eu2 eu1", "cut-one-way eu3 eu1")
-					reply := h.sendAside(origin, command)
+					var reply <-chan string
+					h.atFirstCopy(func() { reply = h.sendAside(origin, command) }, func() {
+						h.Net.CutOneWay("eu2", "eu1")
+						h.Net.CutOneWay("eu3", "eu1")
+					})
 					time.Sleep(delay)
 					stored := h.do("eu2", "DGET "+h.counter)
 					h.wantMet(len(reply) == 0 && strings.HasSuffix(stored, fmt.Sprintf("[%d]]", value)),
@@ -261,6 +273,7 @@ func TestCacheBesideHeldWrite(t *testing.T) {
 					}
 					time.Sleep(2 * quiet)
 					wantCached(value)
+					time.Sleep(betweenCuts)
 				}
 			}
 		}
