@@ -98,7 +98,8 @@ func (q *queue) wakeConsumers(wake func(*waiter)) {
 			due = empty || !undecided && hasShare && q.reserved < MaxReserved
 		}
 		if due && !w.woken {
-			w.tried, w.held, w.burst = q.changes+1, false, q.isLarge(q.state.Len)
+			staysInBurst := w.burst && w.pinned && hasShare // or it would hold back clients that were woken to skip it
+			w.tried, w.held, w.burst = q.changes+1, false, staysInBurst || q.isLarge(q.state.Len)
 			q.reserved += int(w.Most)
 			wake(w)
 		}

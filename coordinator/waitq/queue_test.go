@@ -41,3 +41,35 @@ func TestIdleClientsNeedNoRead(t *testing.T) {
 		}
 	})
 }
+
+// The clients of a large burst are held back only once, also if few elements are left when they are woken again.
+func TestLargeBurstStaysLarge(t *testing.T) {
+	t.Parallel()
+	const clients, pinned = maxInSequence + 1, 3
+	var l LeaderSide
+	key, want := Key{Name: "k"}, Want{Kind: version.List, Most: 1}
+	ticket := func(i int) Ticket { return Ticket{Since: hlc.Timestamp(i + 1)} }
+	take := func(i, n int) Share { return l.Take(key, Turn{ticket(i), Popping}, want, n) }
+	wakeAt := func(n int) []Wakeup {
+		return l.Wakeups(key, State{Kind: version.List, Len: n, Fingerprint: Fingerprint(n)})
+	}
+	for i := range clients {
+		l.ApplyMessage("n1", &Message{First: i == 0, Changes: []Change{{Key: key, Ticket: ticket(i), Want: want}}})
+	}
+	wakeAt(clients)
+	for i := clients - pinned; i < clients; i++ {
+		if got := take(i, clients); got.Held != HeldForTurn {
+			t.Fatalf("client %d overtakes the others, and gets %+v", i, got)
+		}
+		l.ApplyMessage("n1", &Message{Changes: []Change{{Key: key, Ticket: ticket(i), Want: want, Held: true}}})
+	}
+	for i := range clients - pinned {
+		take(i, clients-i)
+	}
+	if woken := wakeAt(pinned); len(woken) != pinned {
+		t.Errorf("%d of the %d pinned clients are woken", len(woken), pinned)
+	}
+	if got := take(clients-1, pinned); got != (Share{Skip: pinned - 1, Most: 1}) {
+		t.Errorf("the last client gets %+v", got)
+	}
+}
