@@ -1,12 +1,14 @@
 package coordinator
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -401,4 +403,19 @@ func testFallbackAsksOwners(t *testing.T, opts Options) {
 			}
 		})
 	}
+}
+
+// A node that wakes from a pause suspects all owners, and reads without a leader. Such a value may be newer than the reads beside it.
+func TestReadWithoutALeaderCountsAsChanged(t *testing.T) {
+	t.Parallel()
+	withTerms(t, 6, func(r *termRig) {
+		r.downAll(r.list(ticket).Owners...)
+		r.do(r.nonOwner(), "SET "+ticket+" 5")
+		time.Sleep(time.Second)
+		p := r.reader().plan(r.nonOwner(), proto.RESP2, "GET "+ticket)
+		p.Run(context.Background())
+		if c := &p.Calls[0]; c.Err != nil || !new(crossSlotSnapshot).hasChanged(c.Age) {
+			r.t.Errorf("the read has the age %v, and the error %v", c.Age, c.Err)
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -169,7 +170,7 @@ func (d *readDriver) keepOrder(now int64) {
 func (d *readDriver) fillOutcomes(reads []Read, now int64) {
 	for n := range d.items {
 		it := &d.items[n]
-		reads[it.tag].Cell, reads[it.tag].Err, reads[it.tag].Age = it.cell, it.err, d.ageOf(it)
+		reads[it.tag].Cell, reads[it.tag].Err, reads[it.tag].Age = it.cell, it.err, cmp.Or(d.ageOf(it), reads[it.tag].Age)
 		if !it.ordered || it.leader != "" { // the leader keeps the time up to which it has awaited renewals
 			reads[it.tag].Now = max(now, it.leadersNow)
 		}

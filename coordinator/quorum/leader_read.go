@@ -70,6 +70,7 @@ func (l *Leader) findLeaders(req *Request, reads []Read) {
 			r.Ordered = ok && slices.Contains(p.Owners, leader) && !rt.Status(leader).IsFailing() && !r.AsFallback && !req.Bypass
 			if !r.Ordered {
 				l.q.Counters.Unordered.Add(1)
+				r.Age = keyage.Least // no leader says that the value is older than the reads beside it
 				continue
 			}
 			r.Leader = rt.PeerName(leader)
