@@ -106,8 +106,12 @@ func (p *Participant) callWithCommands(node string, m *Message) (Response, error
 	}
 }
 
-// redeliver sends a commit or an abort once more, as soon as its leader is reachable, so that a cut link keeps no slot
-// locked. It gives up on a leader that is absent.
+// mayBeCutOff reports whether a call has failed without any answer.
+func mayBeCutOff(err error) bool { return err != nil && peer.CodeOf(err) == 0 }
+
+// redeliver sends a commit or an abort again until its leader answers, so that a cut link keeps no slot locked. One more
+// try is not enough: a link that is cut in one direction seems to be up whenever an old answer arrives. It gives up on a
+// leader that is absent.
 func (p *Participant) redeliver(node string, m *Message) locktable.State {
 	for began := time.Now(); time.Since(began) < LockLease && !p.Leadership.IsAbsent(node); time.Sleep(route.PollInterval) {
 		if !p.peers.Up(node) {
@@ -118,7 +122,9 @@ func (p *Participant) redeliver(node string, m *Message) locktable.State {
 		if err == nil {
 			return r.State
 		}
-		break
+		if !mayBeCutOff(err) {
+			break
+		}
 	}
 	return locktable.Lost
 }
