@@ -17,6 +17,10 @@ import (
 // link poll the peer's status, and must have turned elsewhere by then.
 const relayDelay = MaxHedgeDelay + 2*PollInterval
 
+// relayHold is for how long a relay stays in use after its link was last seen down: flap damping. Each new cut would
+// stall the requests until it is noticed, and move slots to another leader and back.
+const relayHold = 3 * time.Second
+
 // relayingPeers are Peers that use a relay where the direct connection is not up.
 type relayingPeers struct {
 	Peers // the direct connections
@@ -27,14 +31,19 @@ type relayingPeers struct {
 }
 
 type relay struct {
-	via   string
-	since time.Time
+	via      string
+	since    time.Time
+	lastDown time.Time // when the link was last seen down
 }
+
+// isHeld reports whether the relay is used even while its link is up. The link has then failed for some time. A peer that
+// wakes from a pause may get a relay too, but only for a moment.
+func (r relay) isHeld() bool { return r.lastDown.Sub(r.since) >= relayDelay }
 
 // relayTo returns the relay that a call to a peer takes.
 func (p *relayingPeers) relayTo(name string) (relay, bool) {
 	r, ok := (*p.relays.Load())[name]
-	if !ok || p.Peers.Up(name) || !p.Peers.Up(r.via) {
+	if !ok || !r.isHeld() && p.Peers.Up(name) || !p.Peers.Up(r.via) {
 		return relay{}, false
 	}
 	return r, true
@@ -52,7 +61,7 @@ func (p *relayingPeers) MayBePaused(name string) bool {
 }
 
 func (p *relayingPeers) Speaks(name string, v peer.Version) bool {
-	if _, ok := p.relayTo(name); ok {
+	if _, ok := p.relayTo(name); ok && !p.Peers.Up(name) {
 		return v <= peer.Oldest // no handshake has told more
 	}
 	return p.Peers.Speaks(name, v)
@@ -75,21 +84,28 @@ func (p *relayingPeers) Call(to string, class peer.Class, kind uint8, body []byt
 	})
 }
 
-// SetRelay has another member relay the requests to a peer while its own connection is not up; "": none does.
-func (rt *Router) SetRelay(to, via string) {
-	p := rt.peers
+// change replaces the relays by a changed copy.
+func (p *relayingPeers) change(edit func(all map[string]relay)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	all := maps.Clone(*p.relays.Load())
-	switch old, ok := all[to]; {
-	case via == "":
-		delete(all, to)
-	case !ok:
-		all[to] = relay{via, time.Now()}
-	default:
-		all[to] = relay{via, old.since}
-	}
+	edit(all)
 	p.relays.Store(&all)
+}
+
+// SetRelay has another member relay the requests to a peer whose own connection is not up; "": none does.
+func (rt *Router) SetRelay(to, via string) {
+	rt.peers.change(func(all map[string]relay) {
+		switch r, ok := all[to]; {
+		case via == "":
+			delete(all, to)
+		case !ok:
+			all[to] = relay{via: via, since: time.Now()}
+		default:
+			r.via = via
+			all[to] = r
+		}
+	})
 }
 
 // RelayTo returns the member that relays the requests to a peer; "": none does.
@@ -109,13 +125,25 @@ func (rt *Router) Relays() map[string]string {
 	return all
 }
 
-// DropIdleRelays forgets the relays to the peers whose own connections are up again.
+// IsCutSince reports whether a peer has got its relay after some time. A call that was sent then is stuck on the cut link.
+func (rt *Router) IsCutSince(node string, sent time.Time) bool {
+	r, ok := rt.peers.relayTo(node)
+	return ok && r.since.After(sent)
+}
+
+// DropIdleRelays forgets the relays to the peers whose own connections work again. It has to be called periodically.
 func (rt *Router) DropIdleRelays() {
-	for node := range *rt.peers.relays.Load() {
-		if rt.Direct().Up(node) {
-			rt.SetRelay(node, "")
+	rt.peers.change(func(all map[string]relay) {
+		for node, r := range all {
+			switch {
+			case !rt.Direct().Up(node):
+				r.lastDown = time.Now()
+				all[node] = r
+			case !r.isHeld() || time.Since(r.lastDown) >= relayHold:
+				delete(all, node)
+			}
 		}
-	}
+	})
 }
 
 // Direct returns the connections to the other nodes, without any relay.

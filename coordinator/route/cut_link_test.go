@@ -44,6 +44,9 @@ func callN2(rt *Router) (err error) {
 func TestRelayIsUsedWhileNeeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rt, l := routerWithRelay()
+		dropAfter := func(d time.Duration) func() {
+			return func() { time.Sleep(d); rt.DropIdleRelays() }
+		}
 		for _, step := range []struct {
 			name    string
 			do      func()
@@ -55,8 +58,15 @@ func TestRelayIsUsedWhileNeeded(t *testing.T) {
 			{"it is not idle", rt.DropIdleRelays, "n3", true},
 			{"it fails", func() { l.up["n3"] = false }, "n2", false},
 			{"another replaces it", func() { rt.SetRelay("n2", "n4") }, "n4", true},
-			{"the link is back", func() { l.up["n2"] = true }, "n2", true},
-			{"the relay is idle", rt.DropIdleRelays, "n2", true},
+			{"the link is back", func() { l.up["n2"] = true }, "n4", true},
+			{"the relay is held", dropAfter(relayHold - 1), "n4", true},
+			{"the link flaps", func() { l.up["n2"] = false; rt.DropIdleRelays(); l.up["n2"] = true }, "n4", true},
+			{"the relay is held anew", dropAfter(relayHold - 1), "n4", true},
+			{"the link has proved stable", dropAfter(1), "n2", true},
+			{"the peer pauses", func() { l.up["n2"] = false }, "n2", false},
+			{"a prober hears it wake first", func() { rt.SetRelay("n2", "n4"); rt.DropIdleRelays() }, "n4", false},
+			{"a pause holds no relay", func() { l.up["n2"] = true }, "n2", true},
+			{"that relay is idle", rt.DropIdleRelays, "n2", true},
 			{"the link fails again", func() { l.up["n2"] = false }, "n2", false},
 		} {
 			step.do()

@@ -63,7 +63,11 @@ func (rt *Router) StatusIn(v *View, node string) Status {
 }
 
 // relayedStatus ignores gossip and the health checks, which cannot cross a cut link. The witness vouches for the node.
+// While the relay is only held, the node's own word counts again. Doubts do not, or its slots would move with each flap.
 func (rt *Router) relayedStatus(node string) Status {
+	if rt.Direct().Up(node) {
+		return Status{Disk: rt.diskOf(node), Service: rt.opts.Health.State(node)}
+	}
 	if rt.failures.isRecent(node, degradedFor) {
 		return Status{Disk: CannotStore}
 	}

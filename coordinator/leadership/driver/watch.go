@@ -206,7 +206,7 @@ func (n *Node) watchPeers(outages map[string]*outage) {
 	n.router.DropIdleRelays()
 	down := slices.DeleteFunc(n.otherMembers(), func(node string) bool { return n.isConnecting(node) || n.router.Direct().Up(node) })
 	for node, o := range outages {
-		if slices.Contains(down, node) {
+		if slices.Contains(down, node) || n.router.RelayTo(node) != "" {
 			continue
 		}
 		delete(outages, node)
