@@ -323,7 +323,7 @@ func (c *commit) awaitCalls(ctx context.Context, calls []*writeCall, isAwaited f
 		c.Mu.Lock()
 		open := call.unanswered > 0
 		c.Mu.Unlock()
-		return open && isAwaited(c.q.router.Status(call.node))
+		return open && isAwaited(c.q.router.Status(call.node)) && !c.q.router.IsCutSince(call.node, call.sent)
 	}
 	for slices.ContainsFunc(calls, isOpen) && time.Now().Before(c.Last) && ctx.Err() == nil {
 		c.Sleep(ctx, time.Now().Add(route.PollInterval))

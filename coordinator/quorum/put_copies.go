@@ -273,9 +273,13 @@ func (k *copies) isBusyOwner(pos int, err error, o peerState) bool {
 
 // decideResult sets the result once it is known, and reports whether this call has set it. A
 // missed quorum is decided only after all voters have answered, because the caller is told how
-// many nodes have stored the write.
+// many nodes have stored the write. But a commit that has lost its leader waits for no owner that was
+// given up: it has to store its writes anew, and holds up the failover until then.
 func (k *copies) decideResult() (justNow bool) {
 	now, waiting := k.tally.outcome(), k.tally.waiting()
+	if k.tally.required&k.tally.failed != 0 {
+		waiting &= k.tally.expected | k.tally.fallbacks
+	}
 	switch {
 	case k.result != pending || now == pending,
 		now == quorumMissed && waiting&k.tally.voters != 0,

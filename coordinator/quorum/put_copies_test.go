@@ -82,6 +82,9 @@ func TestCopies(t *testing.T) {
 		d.MaybeScanArgs(t, "origin", &k.origin)
 		k.tally = newTally(need, bit(1+len(present))-1)
 		k.tally.loose = true
+		if d.HasArg("commit") { // n0 is its leader
+			k.tally.required, k.calls[0].covered = bit(0), true
+		}
 		began := time.Unix(0, 0)
 		now := began
 		k.expires = began.Add(wire.OpLifetime)
