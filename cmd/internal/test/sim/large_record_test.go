@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"net"
 	"testing"
 	"time"
 
@@ -15,14 +16,23 @@ import (
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
-// A crash has left a commit record that takes longer than --timeout to store. It is recovered all the same.
+// narrowConn sends 32 MiB a second.
+type narrowConn struct{ net.Conn }
+
+func (c narrowConn) Write(p []byte) (int, error) {
+	time.Sleep(time.Duration(len(p)) * time.Second / (32 << 20))
+	return c.Conn.Write(p)
+}
+
+// A crash has left a commit record that takes longer than --timeout to copy. It is recovered all the same. The link is slow,
+// and not the disk: so large a batch rotates Pebble's log, and a slow sync at that moment would stop the virtual time.
 func TestLargeRecordIsRecovered(t *testing.T) {
 	const size = 8 << 20
 	o := Options{
-		SyncLow: 150 * time.Millisecond, SyncHigh: 151 * time.Millisecond,
-		Configure: func(_ string, c *config.Config) { c.Timeout = 100 * time.Millisecond },
+		WrapPeerConn: func(conn net.Conn) net.Conn { return narrowConn{conn} },
+		Configure:    func(_ string, c *config.Config) { c.Timeout = 100 * time.Millisecond },
 	}
-	inSiteWith(t, 1, o, func(s *siteRun) {
+	inSiteWith(t, 2, o, func(s *siteRun) {
 		succeed(s.t, s.Stop("eu1"))
 		cell, _, _, err := (*version.Cell)(nil).Put(version.Mint{Actor: vclock.Actor{ID: 7}, Time: 1}, version.Write{Value: make([]byte, size)})
 		succeed(s.t, err)
