@@ -18,8 +18,8 @@ const (
 
 // These are numbers of waves, as measured with 1 to 4 ms between the nodes.
 const (
-	// MinWaves take longer than a two-phase commit.
-	MinWaves = 5
+	// MinWaves take longer than a two-phase commit, which has three round trips. A wave that writes takes two through another node.
+	MinWaves = 4
 	// minContended take longer than a two-phase commit for whose locks all nodes contend.
 	minContended = 16
 	// minContendedWithScripts is lower, because each script would contend for locks too.
