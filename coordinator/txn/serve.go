@@ -87,6 +87,9 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 		return Response{State: StateRefused, Reason: command.FailureOf(refusal)}
 	}
 	l, state := p.grantLocks(node, m, &a)
+	if state == locktable.Waiting && m.Kind == MsgTryLock && m.implicit {
+		p.claimInBackground(slices.Clone(m.Slots))
+	}
 	if state != locktable.Granted {
 		return Response{State: state}
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -280,6 +281,49 @@ func TestReadersDoNotExcludeEachOther(t *testing.T) {
 				few, many := slowest(2), slowest(24)
 				if locked := s.total("locked_reads", "eu1"); locked == 0 || many > 2*few {
 					s.t.Errorf("2 readers take up to %v, and 24 up to %v; %d reads have taken locks", few, many, locked)
+				}
+			})
+		})
+	}
+}
+
+// The nodes take turns at a queue that all their clients push to. A turn takes less than three round trips, whoever leads the queue,
+// and also in slots that nobody has used yet.
+func TestPipelinesTakeShortTurnsAtASharedQueue(t *testing.T) {
+	testenv.Medium(t)
+	const (
+		roundTrip          = 8 * time.Millisecond
+		clients, pipelines = 6, 3
+		limit              = 14 * roundTrip // three turns, and the first pipelines, which share no commit
+	)
+	for leader := range 3 {
+		t.Run(fmt.Sprint("leader=", leader), func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
+				c := newTripCluster(t, 3)
+				nodes, queue := c.Names(), c.newTag(c.ranges[leader])
+				for i, node := range nodes {
+					for _, other := range slices.Concat(nodes[:i], nodes[i+1:]) {
+						c.Net.SetDelay(node, other, roundTrip/2, roundTrip/2)
+					}
+				}
+				time.Sleep(tripWarmUp)
+				var sending sync.WaitGroup
+				var waited atomic.Int64
+				for i := range clients {
+					sending.Go(func() {
+						client, began := c.connect(nodes[i%len(nodes)]), time.Now()
+						defer client.Close()
+						for range pipelines {
+							c.sendPipeline(client, fmt.Sprintf("20 x (HSET task%d:# f v; RPUSH %s #)", i, queue))
+						}
+						waited.Add(int64(time.Since(began)))
+					})
+				}
+				sending.Wait()
+				mean := time.Duration(waited.Load()) / (clients * pipelines)
+				t.Log(mean)
+				if mean > limit {
+					t.Errorf("a pipeline takes %v on average, which is more than %v", mean, limit)
 				}
 			})
 		})
