@@ -54,7 +54,13 @@ func (t *Txn) runJoined(body func(*Txn) error) error {
 	if suspects == nil {
 		suspects = t.opts.Slots
 	}
+	usual := t.opts.Wait
 	err := t.mergeOrRun(body)
+	if err == errLocked && usual != TryLock { // it waits in the node's queue, where it shares a commit
+		t.forgetWanted()
+		t.wanted, t.opts.Wait, t.failures.metLock = nil, usual, true
+		err = t.mergeOrRun(body)
+	}
 	if err == errLocked || err == ErrContended {
 		m.contended.note(suspects)
 		return ErrContended
