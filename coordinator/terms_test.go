@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/leadership"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -685,4 +686,32 @@ func TestSuspectedCoordinatorRenewsInVain(t *testing.T) {
 			r.wantAtAllOwners(ticket, r.byProtocol("2", "3"))
 		})
 	})
+}
+
+// An ejected coordinator whose term is revoked may wait for its own disk, and renew its locks meanwhile. It loses them.
+func TestRevokedEjectedCoordinatorLosesItsLocks(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		isRevoked    bool
+		rival, owner string
+	}{"revoked": {true, ":2", ":3"}, "only ejected": {false, ":3", ":2"}} {
+		t.Run(name, func(t *testing.T) {
+			withTerms(t, 3, func(r *termRig) {
+				var rival <-chan string
+				reply := r.drawLocked(r.third, func() {
+					if r.ejected.Store(r.third.name, true); c.isRevoked {
+						r.leader.Leadership.Step(leadership.PeerResigned{Node: r.third.name})
+						r.leader.Leadership.Depose(r.third.name, time.Now().Add(time.Second))
+					}
+					rival = r.begin((*termRig).draw, r.leader)
+					time.Sleep(txn.LockLease / 2)
+					if hasEnded := len(rival) > 0; hasEnded != c.isRevoked {
+						r.t.Errorf("the leader's client has its reply: %t", hasEnded)
+					}
+				})
+				r.want("the leader's client", <-rival, c.rival)
+				r.want("the transaction", reply, c.owner)
+			})
+		})
+	}
 }

@@ -168,14 +168,15 @@ func (m *Message) queueLease() time.Duration {
 	return LockLease
 }
 
-// watchCoordinator ends a transaction once a witness misses its coordinator too. That is safe at any time: see
-// rule 8 of package leadership.
+// watchCoordinator ends a transaction once a witness misses its coordinator too, or the coordinator is ejected and its term
+// revoked: the members then refuse its commit record, and its own disk may hang. That is safe at any time: see rule 8 of package leadership.
 func (p *Participant) watchCoordinator(id wire.TxnID, l *lockHolder) {
-	if !p.router.Status(l.coordinator).IsSuspected() {
+	switch status := p.router.Status(l.coordinator); {
+	case status.IsEjected() && l.term != 0 && p.Leadership.Terms().IsRevoked(l.coordinator, l.term):
+	case !status.IsSuspected():
 		p.callAsync(l.coordinator, &Message{Kind: MsgRenew}, func(Response, error) {}) // only an unanswered call raises a suspicion
 		return
-	}
-	if !p.Leadership.IsAbsent(l.coordinator) {
+	case !p.Leadership.IsAbsent(l.coordinator):
 		return
 	}
 	p.locks.mu.Lock()

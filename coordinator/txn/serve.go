@@ -201,7 +201,7 @@ func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHol
 	case l != nil && l.preparing:
 		return nil, locktable.Waiting // a duplicate, or a poll by callWithCommands
 	case l == nil:
-		l = &lockHolder{Lock: quorum.Lock{Txn: p.replica.NewTxn()}, coordinator: node, implicit: m.implicit, released: make(chan struct{})}
+		l = &lockHolder{Lock: quorum.Lock{Txn: p.replica.NewTxn()}, coordinator: node, term: m.stamp.Term, implicit: m.implicit, released: make(chan struct{})}
 		if m.implicit {
 			l.LimitMemory(implicitMemory)
 		}
