@@ -21,7 +21,7 @@ const relayDelay = MaxHedgeDelay + 2*PollInterval
 // stall the requests until it is noticed, and move slots to another leader and back.
 const relayHold = 3 * time.Second
 
-// relayingPeers are Peers that use a relay where the direct connection is not up.
+// relayingPeers are Peers that use a relay where the direct connection is not up, or has only just come back.
 type relayingPeers struct {
 	Peers // the direct connections
 	rt    *Router
@@ -61,7 +61,7 @@ func (p *relayingPeers) MayBePaused(name string) bool {
 }
 
 func (p *relayingPeers) Speaks(name string, v peer.Version) bool {
-	if _, ok := p.relayTo(name); ok && !p.Peers.Up(name) {
+	if _, ok := p.relayTo(name); ok {
 		return v <= peer.Oldest // no handshake has told more
 	}
 	return p.Peers.Speaks(name, v)
@@ -76,6 +76,9 @@ func (p *relayingPeers) Call(to string, class peer.Class, kind uint8, body []byt
 	p.rt.CallThrough(r.via, to, kind, body, deadline, func(reply peer.Reply) {
 		switch peer.CodeOf(reply.Err) { // as if the direct connection had failed
 		case peer.CodeNotRelayed:
+			if p.Peers.Up(to) { // the relay is only held, and no inquiry would replace it
+				p.rt.SetRelay(to, "")
+			}
 			reply.Err = fmt.Errorf("%w through %s", peer.ErrUnreachable, r.via)
 		case peer.CodeNoAnswer:
 			reply.Err = fmt.Errorf("%w through %s", peer.ErrLost, r.via)

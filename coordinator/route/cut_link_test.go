@@ -102,3 +102,19 @@ func TestRelayedCallFailsLikeADirectOne(t *testing.T) {
 		}
 	}
 }
+
+func TestHeldRelayEndsWhenItCannotRelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rt, l := routerWithRelay()
+		time.Sleep(relayDelay)
+		rt.DropIdleRelays()
+		l.err = &peer.RemoteError{Code: peer.CodeNotRelayed}
+		if _ = callN2(rt); rt.RelayTo("n2") != "n3" {
+			t.Error("a cut link has lost its relay without a verdict")
+		}
+		l.up["n2"] = true
+		if _ = callN2(rt); l.to != "n3" || rt.RelayTo("n2") != "" {
+			t.Errorf("a call has gone to %s, and the next one has the relay %q", l.to, rt.RelayTo("n2"))
+		}
+	})
+}
