@@ -70,6 +70,9 @@ func (d *readDriver) compareHeads(ctx context.Context, g *readGroup, c *readCall
 	if cell == nil {
 		return wire.Answer{Status: wire.Absent}, err
 	}
+	if !head.Cell.Covers(cell) { // it may be another replica's, with a write that the leader holds: only the leader can answer
+		it.leadersAge = 0
+	}
 	d.fetched += footprint(cell)
 	return wire.Answer{Status: wire.Found, Cell: cell}, err
 }

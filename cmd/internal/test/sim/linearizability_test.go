@@ -44,19 +44,31 @@ func TestLinearizability(t *testing.T) {
 				continue
 			}
 			t.Run(fmt.Sprintf("seed=%d/%s", seed, condition.name), func(t *testing.T) {
-				r := &orderRun{rng: rand.New(rand.NewPCG(seed, 8)), strict: seed%5 != 0, histories: map[string][]*linearize.History{}}
-				r.skew = []time.Duration{0, 20 * time.Millisecond, 1500 * time.Millisecond}[seed%3]
-				r.selectMixes(t, linearize.Mixes())
-				defer startWatchdog(t.Name())()
-				cryptotest.SetGlobalRandom(t, seed)
-				simulate(t, func(t *testing.T) {
-					defer r.close()
-					r.start(t, seed)
-					condition.run(r)
-				})
+				testOrder(t, seed, linearize.Mixes(), condition.run)
 			})
 		}
 	}
+}
+
+// A follower that is about to fetch a long string from its leader may get it meanwhile, and also a later write that the leader
+// still holds. Its read must not show that write. With these knobs, most runs of a single mix meet that race.
+func TestFetchShowsNoHeldWrite(t *testing.T) {
+	testenv.Medium(t)
+	mixes := slices.DeleteFunc(linearize.Mixes(), func(m linearize.Mix) bool { return m.Name != "large-mget-slot" })
+	testOrder(t, 1, mixes, (*orderRun).slowNode)
+}
+
+func testOrder(t *testing.T, seed uint64, mixes []linearize.Mix, condition func(*orderRun)) {
+	r := &orderRun{rng: rand.New(rand.NewPCG(seed, 8)), strict: seed%5 != 0, histories: map[string][]*linearize.History{}}
+	r.skew = []time.Duration{0, 20 * time.Millisecond, 1500 * time.Millisecond}[seed%3]
+	r.selectMixes(t, mixes)
+	defer startWatchdog(t.Name())()
+	cryptotest.SetGlobalRandom(t, seed)
+	simulate(t, func(t *testing.T) {
+		defer r.close()
+		r.start(t, seed)
+		condition(r)
+	})
 }
 
 // orderRun records histories on one cluster.
