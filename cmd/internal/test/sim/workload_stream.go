@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -105,7 +106,7 @@ func (r Run) checkDelivered(c *Cluster, h *History) (broken []string, err error)
 			return broken, err
 		}
 		entries, _ := all.([]any)
-		found, err := client.Do("XPENDING", key, "g", "-", "+", strconv.Itoa(1+len(entries)))
+		found, err := client.Do("XPENDING", key, "g", "-", "+", strconv.Itoa(math.MaxInt32)) // also those that a lost site has taken along
 		if err != nil {
 			return broken, err
 		}
