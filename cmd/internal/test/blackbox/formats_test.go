@@ -24,7 +24,7 @@ var storedNodes = []storedDirectory{
 	{"format7", hasRenewals},           // 5c079c74, release 0.12.0
 	{"format8", hasSiblingRows},        // a34e1ada, release 0.13.0
 	{"format8-0.14.0", hasSiblingRows}, // a3f13ef5, release 0.14.0
-	{"format9", hasSiblingRows},        // 77a5c940, release 0.15.0
+	{"format9", hasSiblingRows},        // 06a64b61, release 0.15.0
 }
 
 // storedClusters are the stored directories of clusters with three members.
