@@ -19,6 +19,7 @@ func TestSitesMoveAwaitsARunningWrite(t *testing.T) {
 		s.want("eu1", "SET a 0", "OK")
 		s.want("eu1", "DQUORUM R 3", "OK")
 		s.slowDown("eu1", "eu3", 2*time.Second)
+		time.Sleep(9 * time.Second)            // a brief suspicion on the way may have brought a relay, which would speed the write up
 		s.await("eu1", "SET {a}other x", "OK") // after a late change of the ring, eu1 needs eu3's grant again
 		written := make(chan string, 1)
 		go func() { written <- s.do("eu1", "SET a 7") }() // eu1 leads its slot, and reads first, as it may replace a counter
