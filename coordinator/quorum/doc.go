@@ -44,7 +44,7 @@
 // # Files
 //
 // A file's prefix is its subject. The decisions are pure, with golden files in testdata, and drivers do the I/O.
-// tally.go counts the votes of every request, and joint.go does so while a slot changes owners.
+// Package tally counts the votes of every request.
 //
 //	get_poll.go              which nodes answer a read; get_driver.go, get_local.go and get_ask.go ask them
 //	get_resolve.go           what becomes of each key of a read

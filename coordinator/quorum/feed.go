@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -44,9 +45,9 @@ func (q *Quorums) IsNeededToAnnounce(slot uint16) bool {
 // reportSloppyRead tells the feed if a group has met its quorum with fewer owners than
 // reportWeakRead has assumed, or without the local replica.
 func (d *readDriver) reportSloppyRead(g *readGroup) {
-	owners := g.tally.succeeded & g.owners
+	owners := g.tally.Succeeded & g.owners
 	answers := bits.OnesCount64(owners)
-	if answers >= g.tally.need && owners&bit(0) != 0 || d.q.opts.Feed == nil || len(g.items) == 0 {
+	if answers >= g.tally.Need && owners&tally.Bit(0) != 0 || d.q.opts.Feed == nil || len(g.items) == 0 {
 		return
 	}
 	if changefeed.IsWeak(answers, d.ring.Lookup(d.items[g.items[0]].key.Slot).Width) {

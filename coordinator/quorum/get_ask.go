@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -33,12 +34,12 @@ type readCall struct {
 // whether there are any.
 func (d *readDriver) sendRequests(g int, now time.Time) bool {
 	group := &d.groups[g]
-	to := group.tally.takeUnsent()
+	to := group.tally.TakeUnsent()
 	for left := to; left != 0; left &= left - 1 {
 		c := d.newCall(len(group.items))
 		c.group, c.pos = g, bits.TrailingZeros64(left)
-		c.Node, c.owner = group.targets[c.pos-1], group.owners&bit(c.pos) != 0
-		c.relayed = group.relayed&bit(c.pos) != 0
+		c.Node, c.owner = group.targets[c.pos-1], group.owners&tally.Bit(c.pos) != 0
+		c.relayed = group.relayed&tally.Bit(c.pos) != 0
 		d.encodeRequest(c)
 		d.sendCall(c, now)
 	}
@@ -164,21 +165,21 @@ func (d *readDriver) collectAnswers(ctx context.Context) {
 		switch {
 		case c.Err == nil:
 			g.answers = append(g.answers, c)
-		case g.askedTwice&bit(c.pos) != 0:
-			g.askedTwice &^= bit(c.pos) // the node was asked both directly and through a relay: the other request may still succeed
+		case g.askedTwice&tally.Bit(c.pos) != 0:
+			g.askedTwice &^= tally.Bit(c.pos) // the node was asked both directly and through a relay: the other request may still succeed
 			continue
-		case peer.CodeOf(c.Err) == 0 && g.retryRelayed(bit(c.pos), now, d.q.router):
+		case route.MayBeCutOff(c.Err) && g.retryRelayed(tally.Bit(c.pos), now, d.q.router):
 			d.sendRequests(c.group, now)
 			continue
 		}
 		g.notOwner = g.notOwner || peer.CodeOf(c.Err) == peer.CodeNotOwner
 		if c.Err != nil && route.MayBeOverload(c.Err) {
-			g.overloaded |= bit(c.pos)
+			g.overloaded |= tally.Bit(c.pos)
 		}
-		if c.Err != nil && isRefusal(c.Err) {
-			g.refused |= bit(c.pos)
+		if c.Err != nil && route.CannotServe(c.Err) {
+			g.refused |= tally.Bit(c.pos)
 		}
-		g.tally.recordAnswer(c.pos, c.Err == nil)
+		g.tally.RecordAnswer(c.pos, c.Err == nil)
 		d.advance(c.group, now)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/leadership"
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -136,7 +137,7 @@ func (d *readDriver) addToGroup(v *route.View, p *ring.Preference, n int32) {
 	seeksHints, leader := d.mayMissHints(v, p, &d.items[n]), d.items[n].leader
 	for i := d.first; i < len(d.groups); i++ {
 		g := &d.groups[i]
-		if g.set == p.Set && g.tally.need == need && g.seeksHints == seeksHints && g.size+size <= route.SoftFrameBytes &&
+		if g.set == p.Set && g.tally.Need == need && g.seeksHints == seeksHints && g.size+size <= route.SoftFrameBytes &&
 			(!g.tooFewOwners || slices.Equal(g.fallbacks, p.Fallbacks())) && (leader == "" || g.leader == "" || g.leader == leader) {
 			if leader != "" && g.leader == "" { // its keys so far may ask any owner
 				g.poll = d.q.newPoll(v, p, need, d.origin, leader, g.targets[:0])
@@ -151,7 +152,7 @@ func (d *readDriver) addToGroup(v *route.View, p *ring.Preference, n int32) {
 	d.groups = route.Grow(d.groups)
 	g := &d.groups[len(d.groups)-1]
 	g.set, g.size, g.poll = p.Set, size, d.q.newPoll(v, p, need, d.origin, leader, g.targets)
-	g.tooFewOwners, g.seeksHints = g.tally.outcome() == quorumMissed, seeksHints
+	g.tooFewOwners, g.seeksHints = g.tally.Outcome() == tally.Missed, seeksHints
 	g.items = append(g.items, n)
 }
 
@@ -166,17 +167,17 @@ func (q *Quorums) newPoll(v *route.View, p *ring.Preference, need int, origin, l
 	if leader != "" {
 		targets = slices.Insert(slices.DeleteFunc(targets, func(node string) bool { return node == leader }), leaderPos-1, leader)
 	}
-	direct := (bit(len(targets)) - 1) << 1
+	direct := (tally.Bit(len(targets)) - 1) << 1
 	targets = q.router.AppendRelayed(targets, origin, others)
-	owners := (bit(len(targets)) - 1) << 1
+	owners := (tally.Bit(len(targets)) - 1) << 1
 	relayed := owners &^ direct
 	if here {
-		owners |= bit(0)
+		owners |= tally.Bit(0)
 	}
-	t := newTally(need, owners)
-	t.groups = jointGroups(p, need, q.router.Self(), targets)
+	t := tally.New(need, owners)
+	t.Groups = tally.JointGroups(p, need, q.router.Self(), targets)
 	if leader != "" {
-		t.required = bit(leaderPos)
+		t.Required = tally.Bit(leaderPos)
 	}
 	return poll{self: q.router.Self(), leader: leader, origin: origin, tally: t, owners: owners, relayed: relayed, targets: targets, fallbacks: p.Fallbacks()}
 }
@@ -205,7 +206,7 @@ func (d *readDriver) pollGroups(ctx context.Context, began time.Time) {
 	d.open = len(d.groups) - d.first
 	for g := d.first; g < len(d.groups); g++ { // readLocal may append some
 		if d.readLocal(g); len(d.groups[g].items) == 0 { // all are deferred
-			d.groups[g].result = quorumMet
+			d.groups[g].result = tally.Met
 			d.open--
 			continue
 		}
@@ -250,15 +251,15 @@ func (d *readDriver) pollGroups(ctx context.Context, began time.Time) {
 // result.
 func (d *readDriver) advance(g int, now time.Time) {
 	group := &d.groups[g]
-	if group.result != pending {
+	if group.result != tally.Pending {
 		return
 	}
 	if d.awaitsReroute(group, now) {
-		group.result, group.rerouted = quorumMissed, true
+		group.result, group.rerouted = tally.Missed, true
 	}
 	group.advance(d.conclusive(group), now, d.q.router)
 	d.sendRequests(g, now)
-	if group.result != pending {
+	if group.result != tally.Pending {
 		d.open--
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -29,7 +30,7 @@ func (d *readDriver) localKeys(yield func(wire.Key, *version.Projection) bool) {
 // readLocal reads a group's cells from the local replica, and counts that as its vote.
 func (d *readDriver) readLocal(at int) {
 	g := &d.groups[at]
-	if !g.selfIsOwner() || g.tally.asked&bit(0) != 0 {
+	if !g.selfIsOwner() || g.tally.Asked&tally.Bit(0) != 0 {
 		return
 	}
 	var err error
@@ -81,8 +82,8 @@ func (d *readDriver) readLocal(at int) {
 		d.rereadSnapshots(g)
 	}
 	d.Extend(route.TransferTime(size + longest)) // the other replicas may send about as much
-	g.tally.markAsked(0)
-	g.tally.recordAnswer(0, err == nil)
+	g.tally.MarkAsked(0)
+	g.tally.RecordAnswer(0, err == nil)
 	if err == nil {
 		return
 	}
@@ -102,9 +103,9 @@ func (d *readDriver) splitDamaged(at int, items []int32) {
 	targets := append(n.targets, g.targets...)
 	n.set, n.size, n.poll = g.set, g.size, g.poll
 	n.targets = targets
-	n.tally.markAsked(0)
-	n.tally.recordAnswer(0, false)
-	n.tooFewOwners = n.tally.outcome() == quorumMissed
+	n.tally.MarkAsked(0)
+	n.tally.RecordAnswer(0, false)
+	n.tooFewOwners = n.tally.Outcome() == tally.Missed
 	n.items = append(n.items[:0], items...)
 	g.items = slices.DeleteFunc(g.items, func(i int32) bool { return slices.Contains(items, i) })
 	d.open++

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/datadriven"
+
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 )
 
 // TestPoll replays testdata/poll: a read that node n0 runs, then one event a line, and the
@@ -22,12 +24,12 @@ func TestPoll(t *testing.T) {
 		}
 		d.ScanArgs(t, "need", &need)
 		p := poll{self: "n0", targets: slices.Clone(owners), fallbacks: nodesOf(d, "fallbacks")}
-		p.owners = (bit(len(owners)) - 1) << 1
+		p.owners = (tally.Bit(len(owners)) - 1) << 1
 		if here := slices.Index(owners, p.self); here >= 0 {
 			p.targets = slices.Delete(p.targets, here, here+1)
-			p.owners = bit(len(owners)) - 1
+			p.owners = tally.Bit(len(owners)) - 1
 		}
-		p.tally = newTally(need, p.owners)
+		p.tally = tally.New(need, p.owners)
 		d.MaybeScanArgs(t, "origin", &p.origin)
 
 		now := time.Unix(0, 0)
@@ -35,10 +37,10 @@ func TestPoll(t *testing.T) {
 		var out strings.Builder
 		say := func(what, more string) {
 			var asked []string
-			for to := p.tally.takeUnsent(); to != 0; to &= to - 1 {
+			for to := p.tally.TakeUnsent(); to != 0; to &= to - 1 {
 				pos := bits.TrailingZeros64(to)
 				who := p.targets[pos-1]
-				if p.relayed&bit(pos) != 0 {
+				if p.relayed&tally.Bit(pos) != 0 {
 					who += " through " + p.origin
 				}
 				asked = append(asked, who)
@@ -48,11 +50,11 @@ func TestPoll(t *testing.T) {
 			} else {
 				what += ":"
 			}
-			fmt.Fprintf(&out, "%s %v, %d of %d%s\n", what, p.result, p.tally.acks(), need, more)
+			fmt.Fprintf(&out, "%s %v, %d of %d%s\n", what, p.result, p.tally.Acks(), need, more)
 		}
-		if p.owners&bit(0) != 0 {
-			p.tally.markAsked(0)
-			p.tally.recordAnswer(0, true)
+		if p.owners&tally.Bit(0) != 0 {
+			p.tally.MarkAsked(0)
+			p.tally.RecordAnswer(0, true)
 			settled = true
 		}
 		p.advance(settled, now, o)
@@ -78,15 +80,15 @@ func TestPoll(t *testing.T) {
 				settled = true
 			case "keeps nothing", "fails":
 			case "times out":
-				p.overloaded |= bit(pos)
+				p.overloaded |= tally.Bit(pos)
 			case "breaks off":
-				p.retryRelayed(bit(pos), now, o)
+				p.retryRelayed(tally.Bit(pos), now, o)
 				say(line, "")
 				continue
 			default:
 				d.Fatalf(t, "%q?", line)
 			}
-			p.tally.recordAnswer(pos, what != "fails" && what != "times out")
+			p.tally.RecordAnswer(pos, what != "fails" && what != "times out")
 			p.advance(settled, now, o)
 			say(line, "")
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 )
 
@@ -15,7 +16,7 @@ import (
 // awaitsReroute reports whether a group has missed its quorum because of such refusals, and is to be
 // read again. Only the last try is sloppy.
 func (d *readDriver) awaitsReroute(g *readGroup, now time.Time) bool {
-	return g.notOwner && !g.lacksLeader() && g.tally.outcome() == quorumMissed && now.Before(d.rerouteBy)
+	return g.notOwner && !g.lacksLeader() && g.tally.Outcome() == tally.Missed && now.Before(d.rerouteBy)
 }
 
 // reroute replaces the groups that await a reroute by new ones, under the current ring, and reports

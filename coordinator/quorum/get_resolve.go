@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
@@ -57,21 +58,21 @@ func resolve(e evidence) resolution {
 
 // resolveGroup gives a group's items their outcomes.
 func (d *readDriver) resolveGroup(g *readGroup) {
-	ofGroup := evidence{lacksLeader: g.lacksLeader(), lacksQuorum: g.tally.outcome() != quorumMet}
+	ofGroup := evidence{lacksLeader: g.lacksLeader(), lacksQuorum: g.tally.Outcome() != tally.Met}
 	same := !slices.ContainsFunc(g.answers, func(c *readCall) bool { return !c.same })
 	isComplete := resolve(ofGroup) == answerMerge
 	if isComplete {
 		d.reportSloppyRead(g)
 	}
 	if isComplete && !same {
-		if g.selfIsOwner() && g.tally.succeeded&bit(0) != 0 {
+		if g.selfIsOwner() && g.tally.Succeeded&tally.Bit(0) != 0 {
 			d.rereadSnapshots(g)
 		}
 		d.keepLeadersOrder(g)
 	}
 	for at, n := range g.items {
 		it, e := &d.items[n], ofGroup
-		e.lacksOwners = it.strict && g.ownerVotes() < g.tally.need
+		e.lacksOwners = it.strict && g.ownerVotes() < g.tally.Need
 		e.isWithheld, e.leaderIsStale = it.err != nil, it.leader != "" && it.leadersAge == 0
 		var peers peerCells
 		if isComplete && !e.lacksOwners {
@@ -86,9 +87,9 @@ func (d *readDriver) resolveGroup(g *readGroup) {
 		case redirectToPeer:
 			it.err = &route.RedirectError{Node: peers.ahead}
 		case failWithoutQuorum:
-			it.err = &route.NoQuorumError{Op: route.OpRead, Need: g.tally.need, Got: g.tally.reportedVotes(), Strict: d.isForStrictKey(it)}
+			it.err = &route.NoQuorumError{Op: route.OpRead, Need: g.tally.Need, Got: g.tally.ReportedVotes(), Strict: d.isForStrictKey(it)}
 		case failWithoutOwners:
-			it.err = &route.NoQuorumError{Op: route.OpRead, Need: g.tally.need, Got: g.ownerVotes(), Strict: d.isForStrictKey(it)}
+			it.err = &route.NoQuorumError{Op: route.OpRead, Need: g.tally.Need, Got: g.ownerVotes(), Strict: d.isForStrictKey(it)}
 		case failToMerge:
 			it.err = fmt.Errorf("%s: %w", peers.notMergeable, version.ErrNotMergeable)
 		}
@@ -130,7 +131,7 @@ func (d *readDriver) answerItem(g *readGroup, at int, newer version.Mergeable, s
 	withHints, _ := it.withHints.AsMergeable() // it is whole, or nil
 	it.cell = it.local.Apply(withHints).Apply(newer)
 	if it.cell.IsBlank() && !g.ownerAnswered() {
-		it.err = &route.NoQuorumError{Op: route.OpRead, Need: g.tally.need, Unknown: true}
+		it.err = &route.NoQuorumError{Op: route.OpRead, Need: g.tally.Need, Unknown: true}
 	}
 	if !same || it.withHints != nil {
 		d.queueRepairs(g, it, at)
@@ -140,7 +141,7 @@ func (d *readDriver) answerItem(g *readGroup, at int, newer version.Mergeable, s
 // queueRepairs queues a read repair for each other owner that lacks a part of the answer, and
 // marks the item if the local replica does. Fallbacks are not repaired: they only hold hints.
 func (d *readDriver) queueRepairs(g *readGroup, it *readItem, at int) {
-	repairSelf := g.selfIsOwner() && g.tally.succeeded&bit(0) != 0 || !g.selfIsOwner() && d.beforeWrite
+	repairSelf := g.selfIsOwner() && g.tally.Succeeded&tally.Bit(0) != 0 || !g.selfIsOwner() && d.beforeWrite
 	whole, ok := it.cell.AsMergeable()
 	if !ok {
 		return // an excerpt repairs no replica

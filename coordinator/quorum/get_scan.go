@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -63,12 +64,12 @@ func (q *Quorums) ScanOwners(ctx context.Context, v *route.View, s wire.ScanRequ
 	d := scanDriver{q: q, deadline: deadline, request: s, poll: q.newPoll(v, p, need, "", "", nil)}
 	d.answers = make(chan pageAnswer, len(d.targets))
 	d.sloppy = true // fallbacks cannot be scanned either
-	d.tally.loose = slices.ContainsFunc(p.Groups, func(g ring.Group) bool { return len(g.Owners) < need })
+	d.tally.Loose = slices.ContainsFunc(p.Groups, func(g ring.Group) bool { return len(g.Owners) < need })
 	if !d.require(q.RequiredOwners(v, asked, s.First, s.Last)) {
 		return nil, ErrLeaderMissed
 	}
 	if d.selfIsOwner() {
-		d.tally.markAsked(0)
+		d.tally.MarkAsked(0)
 	}
 	for all && d.askNext(time.Now(), scanPeerState{q.router}) {
 	}
@@ -81,9 +82,9 @@ func (q *Quorums) ScanOwners(ctx context.Context, v *route.View, s wire.ScanRequ
 	if d.run(ctx, all); d.lacksRequired() {
 		return nil, ErrLeaderMissed
 	}
-	if d.result != quorumMet {
+	if d.result != tally.Met {
 		return nil, &route.NoQuorumError{
-			Op: route.OpScan, Need: d.tally.need, Got: d.tally.reportedVotes(), NotOwner: d.notOwner, Slots: []ring.Range{{Lo: s.First, Hi: s.Last}},
+			Op: route.OpScan, Need: d.tally.Need, Got: d.tally.ReportedVotes(), NotOwner: d.notOwner, Slots: []ring.Range{{Lo: s.First, Hi: s.Last}},
 		}
 	}
 	return d.pages, nil
@@ -107,7 +108,7 @@ func (d *scanDriver) require(owners []string) bool {
 		if pos == 0 && node != "" {
 			return false
 		}
-		d.tally.required |= bit(pos)
+		d.tally.Required |= tally.Bit(pos)
 	}
 	return true
 }
@@ -116,7 +117,7 @@ func (d *scanDriver) require(owners []string) bool {
 // other owners, the caller asks those.
 func (d *scanDriver) lacksRequired() bool {
 	t := &d.tally
-	return !d.notOwner && (t.required&t.failed != 0 || t.required&^t.succeeded != 0 && t.acks() >= t.need)
+	return !d.notOwner && (t.Required&t.Failed != 0 || t.Required&^t.Succeeded != 0 && t.Acks() >= t.Need)
 }
 
 // pageAnswer is one owner's answer to a scan.
@@ -141,7 +142,7 @@ func (scanPeerState) HedgeDelay(string, uint8) time.Duration { return scanHedgeD
 
 // sendRequests sends the request to the owners that the poll has newly chosen.
 func (d *scanDriver) sendRequests() {
-	for to := d.tally.takeUnsent(); to != 0; to &= to - 1 {
+	for to := d.tally.TakeUnsent(); to != 0; to &= to - 1 {
 		pos := bits.TrailingZeros64(to)
 		d.q.peers.Call(d.targets[pos-1], peer.Bulk, peer.KindScan, wire.AppendScan(nil, d.request), d.deadline, func(r peer.Reply) {
 			d.answers <- pageAnswer{pos, bytes.Clone(r.Body), r.Err}
@@ -151,7 +152,7 @@ func (d *scanDriver) sendRequests() {
 
 func (d *scanDriver) recordPage(pos int, page wire.Page, err error) {
 	d.notOwner = d.notOwner || peer.CodeOf(err) == peer.CodeNotOwner
-	if d.tally.recordAnswer(pos, err == nil); err == nil {
+	if d.tally.RecordAnswer(pos, err == nil); err == nil {
 		page.Cells = slices.DeleteFunc(page.Cells, func(kc wire.KeyedCell) bool { return !bytes.HasPrefix(kc.Key.Key, d.request.Prefix) })
 		d.pages = append(d.pages, page)
 	}
@@ -171,10 +172,10 @@ func (d *scanDriver) run(ctx context.Context, all bool) {
 		d.advance(true, now, scanPeerState{d.q.router})
 		next := d.hedge(now, last, last, scanPeerState{d.q.router})
 		d.sendRequests()
-		if d.result != pending {
+		if d.result != tally.Pending {
 			next = route.Earlier(soon, d.deadline)
 		}
-		if !now.Before(next) || d.result != pending && d.tally.waiting() == 0 || ctx.Err() != nil {
+		if !now.Before(next) || d.result != tally.Pending && d.tally.Waiting() == 0 || ctx.Err() != nil {
 			return
 		}
 		timer.Reset(next.Sub(now))

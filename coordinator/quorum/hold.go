@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/commitpoint"
 	"github.com/dynaring/dynaring/coordinator/leadership"
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -75,7 +76,7 @@ func (r *replication) mayBeAdmitted(request *commitpoint.Request) bool {
 	isNamed := func(node string) bool { return request.Processes.Has(r.q.processOf(node)) }
 	for i := range r.groups {
 		g, reached, named := &r.groups[i], 0, 0
-		if g.isStrict && g.reached < g.tally.need { // its writes are refused
+		if g.isStrict && g.reached < g.tally.Need { // its writes are refused
 			continue
 		}
 		for _, c := range g.calls[1:] {
@@ -105,7 +106,7 @@ func (r *replication) beginHold() bool {
 func (r *replication) appendStamp(g *writeGroup, cells []wire.KeyedCell) commitpoint.Seq {
 	h, p := &r.hold, &r.q.pending
 	s := &h.stamp
-	s.W, s.IsLinked, s.Reporter, s.Processes, s.Receipts = uint8(g.tally.need), false, r.reporterOf(g), h.request.Processes, s.Receipts[:0]
+	s.W, s.IsLinked, s.Reporter, s.Processes, s.Receipts = uint8(g.tally.Need), false, r.reporterOf(g), h.request.Processes, s.Receipts[:0]
 	h.slots = h.slots[:0]
 	for i := range cells {
 		h.slots = append(h.slots, cells[i].Key.Slot)
@@ -231,10 +232,10 @@ func (r *replication) isHopeless() bool {
 	}
 	for i := range r.groups {
 		g := &r.groups[i]
-		waiting := g.tally.waiting()
+		waiting := g.tally.Waiting()
 		isOwn := func(c copyCall) bool { return c.node == r.q.router.Self() }
 		if at := slices.IndexFunc(g.calls, isOwn); at >= 0 {
-			waiting &^= bit(at)
+			waiting &^= tally.Bit(at)
 		}
 		if len(g.frames) > 0 && !g.isAdmitted && waiting == 0 {
 			return true

@@ -47,7 +47,7 @@ const (
 
 // isToBeHeld reports whether the batch has an epoch, and some write needs a second node.
 func (b *batch) isToBeHeld() bool {
-	needsPeer := func(op operation) bool { return b.groupOf(op.key).tally.need > 1 }
+	needsPeer := func(op operation) bool { return b.groupOf(op.key).tally.Need > 1 }
 	return b.epoch != 0 && slices.ContainsFunc(b.live, needsPeer)
 }
 
@@ -207,5 +207,5 @@ func (b *batch) settledOutcome(op operation, found admissions) error {
 	g := b.groupOf(op.key)
 	b.Mu.Lock()
 	defer b.Mu.Unlock()
-	return &route.UncertainError{K: g.tally.acks(), W: g.tally.need, Dot: op.Update.Dot, Silent: g.unacknowledged(b.q.router.Self())}
+	return &route.UncertainError{K: g.tally.Acks(), W: g.tally.Need, Dot: op.Update.Dot, Silent: g.unacknowledged(b.q.router.Self())}
 }

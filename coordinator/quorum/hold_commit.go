@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/commitpoint"
 	"github.com/dynaring/dynaring/coordinator/leadership"
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -91,7 +92,7 @@ func (c *commit) splitOwn(calls []*writeCall) (own, others []*writeCall) {
 			continue
 		}
 		if own = append(own, call); !call.hint && !c.q.router.Status("").IsDegraded() {
-			c.groups[call.group].awaited |= bit(call.pos)
+			c.groups[call.group].awaited |= tally.Bit(call.pos)
 		}
 	}
 	return own, others

@@ -6,21 +6,14 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/leadership"
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file has what the quorums of an update need beyond those of a put, so that the slot's next leader sees the update:
 // rules 2 and 5 of package leadership (invariant: mutual exclusion).
-
-// hasOwnerMajority reports whether the owners in a set of nodes meet any other quorum of owners. A smaller quorum than
-// that promises nothing, and only has to be met.
-func (t tally) hasOwnerMajority(set uint64, width int) bool {
-	t.loose, t.expected = false, 0
-	return t.need < 2 || t.votes(set&^t.fallbacks) >= min(t.need, ring.Majority(width))
-}
 
 // mayReplace is rule 2: it reports whether fallbacks count in place of some owners that have not answered. If only this
 // node misses them, the next leader's quorum may consist of just those. It may wait for the probers.
@@ -31,27 +24,18 @@ func (q *Quorums) mayReplace(owners []string) bool {
 	})
 }
 
-// isRefusal reports whether an error is a node's own word that it cannot serve a request.
-func isRefusal(err error) bool {
-	switch peer.CodeOf(err) {
-	case peer.CodeRefused, peer.CodeFailed, peer.CodeDamaged, peer.CodeClosed, peer.CodeLoading, peer.CodeNotOwner:
-		return true
-	}
-	return false
-}
-
 // replacedOwners returns the owners for which fallbacks have voted in a read, although they have not refused it.
 func (d *readDriver) replacedOwners(g *readGroup) []string {
-	if !g.sloppy || g.tally.outcome() != quorumMet {
+	if !g.sloppy || g.tally.Outcome() != tally.Met {
 		return nil
 	}
 	p := d.ring.Lookup(d.items[g.items[0]].key.Slot)
-	if g.tally.hasOwnerMajority(g.tally.succeeded, p.Width) {
+	if g.tally.HasOwnerMajority(g.tally.Succeeded, p.Width) {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(p.Owners), func(owner string) bool {
 		at := slices.Index(g.targets, owner)
-		return at >= 0 && (g.tally.succeeded|g.refused)&bit(at+1) != 0
+		return at >= 0 && (g.tally.Succeeded|g.refused)&tally.Bit(at+1) != 0
 	})
 }
 
@@ -98,16 +82,16 @@ func (q *Quorums) takeRevoked(node string, reply *peer.Reply) leadership.Epoch {
 func (r *replication) judgeQuorum(g *writeGroup) (replaced []string, revoked bool) {
 	r.Mu.Lock()
 	defer r.Mu.Unlock()
-	if len(g.cells) == 0 || g.tally.outcome() != quorumMet {
+	if len(g.cells) == 0 || g.tally.Outcome() != tally.Met {
 		return nil, false
 	}
-	holders := g.tally.succeeded | bit(0)&^g.tally.failed // the writer shows its copy before it has synced it
-	if g.tally.hasOwnerMajority(holders, g.list.Width) {
-		return nil, g.revoked != 0 && !g.tally.hasOwnerMajority(holders&^g.revoked, g.list.Width)
+	holders := g.tally.Succeeded | tally.Bit(0)&^g.tally.Failed // the writer shows its copy before it has synced it
+	if g.tally.HasOwnerMajority(holders, g.list.Width) {
+		return nil, g.revoked != 0 && !g.tally.HasOwnerMajority(holders&^g.revoked, g.list.Width)
 	}
 	replaced = slices.Clone(g.list.Owners)
 	for pos, c := range g.calls {
-		if (holders|g.refused)&bit(pos) != 0 {
+		if (holders|g.refused)&tally.Bit(pos) != 0 {
 			replaced = slices.DeleteFunc(replaced, func(owner string) bool { return owner == c.node })
 		}
 	}
@@ -131,7 +115,7 @@ func (b *batch) storeAtOwners(ctx context.Context, g *writeGroup) (r Replicated)
 	own := []Prepared{{Cells: g.cells, Purpose: b.purpose, Epoch: b.epoch, NeedsOwners: true, Commit: func(done func(error)) { done(nil) }}}
 	for !r.OK && time.Now().Before(b.Last) && ctx.Err() == nil {
 		time.Sleep(route.MaxHedgeDelay)
-		r = b.q.replicate(ctx, route.Quorum{W: g.tally.need}, own, nil, b.appliedAt, false)
+		r = b.q.replicate(ctx, route.Quorum{W: g.tally.Need}, own, nil, b.appliedAt, false)
 	}
 	b.Mu.Lock()
 	defer b.Mu.Unlock()
@@ -144,7 +128,7 @@ func (b *batch) failStored(which func(operation) bool) {
 	for _, op := range b.live {
 		if op.Err == nil && which(op) {
 			b.q.Counters.Uncertain.Add(1)
-			op.Err = &route.UncertainError{W: b.groupOf(op.key).tally.need}
+			op.Err = &route.UncertainError{W: b.groupOf(op.key).tally.Need}
 		}
 	}
 }

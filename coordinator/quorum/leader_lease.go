@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/leadership"
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -216,11 +217,11 @@ func (b *batch) endOtherLeases() {
 	for i := range b.groups {
 		g := &b.groups[i]
 		b.Mu.Lock()
-		isAcknowledged := g.result == quorumMet
+		isAcknowledged := g.result == tally.Met
 		b.Mu.Unlock()
 		for holder := b.leaseHolder(g); isAcknowledged && holder != ""; holder = b.leaseHolder(g) {
 			wait := b.q.leadership.EndLease(holder)
-			if g.tally.need < 2 {
+			if g.tally.Need < 2 {
 				break
 			}
 			if !wait() {
@@ -237,7 +238,7 @@ func (b *batch) doubtIfReachable(g *writeGroup, holder string) {
 	if b.q.router.Status(holder).IsReachable() {
 		b.Mu.Lock()
 		defer b.Mu.Unlock()
-		g.result = quorumMissed
+		g.result = tally.Missed
 	}
 }
 

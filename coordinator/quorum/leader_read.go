@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/index/keyage"
@@ -130,11 +131,11 @@ func (d *readDriver) awaitHeld(it *readItem) error {
 // awaitLeader reports whether a group waits for its leader's answer, which no hedge can replace. It gives up on a leader that fails.
 func (d *readDriver) awaitLeader(at int, now time.Time) bool {
 	g := &d.groups[at]
-	if g.result != pending || !g.lacksLeader() {
+	if g.result != tally.Pending || !g.lacksLeader() {
 		return false
 	}
 	if d.q.router.Status(g.leader).IsFailing() {
-		g.tally.recordAnswer(leaderPos, false)
+		g.tally.RecordAnswer(leaderPos, false)
 		d.advance(at, now)
 	}
 	return true
@@ -161,7 +162,7 @@ func (d *readDriver) keepLeadersOrder(g *readGroup) {
 		}):
 		case it.leader != "":
 			it.err = d.redirectTo(it.leader)
-		case g.tally.succeeded&bit(0) != 0:
+		case g.tally.Succeeded&tally.Bit(0) != 0:
 			reread.Add(it.key.Slot)
 			it.err = cmp.Or(d.leader.participant.AwaitPrepared([]wire.Key{it.key}, d.Last), d.awaitHeld(it))
 			d.rereadItem(g, at)

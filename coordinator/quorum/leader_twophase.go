@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/leadership"
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -189,7 +190,7 @@ func (c *commit) judgeQuorums() (areMet, ringsDiffer bool) {
 	for i := range c.groups {
 		g := &c.groups[i]
 		hasOtherBallots := c.hasOtherBallots(g)
-		areMet = areMet && g.tally.outcome() == quorumMet && !hasOtherBallots
+		areMet = areMet && g.tally.Outcome() == tally.Met && !hasOtherBallots
 		ringsDiffer = ringsDiffer || g.ringsDiffer || hasOtherBallots
 	}
 	return areMet, ringsDiffer
@@ -208,7 +209,7 @@ func (c *commit) addPrepared(v *route.View, w int, p *Prepared) {
 		cells, pref := c.sorted[from:to], v.Ring.Lookup(slot)
 		g := c.groupFor(v, pref, route.Quorum{W: w, Strict: wire.HasBallots(cells)}, leader, slices.Contains(pref.Owners, leader))
 		if !p.optional { // the next lock holder reads the leader's replica
-			c.groups[g].tally.required = bit(0)
+			c.groups[g].tally.Required = tally.Bit(0)
 		}
 		c.groups[g].cells = append(c.groups[g].cells, cells...)
 	}
@@ -225,7 +226,7 @@ func (c *commit) startCommit(extra time.Duration) []*writeCall {
 		size += len(group.body)
 		group.calls[0].covered = true   // a hint cannot replace the leader's copy
 		if group.calls[0].owner == "" { // the ring has changed: the leader is not an owner, and covers for none
-			group.tally.voters &^= bit(0)
+			group.tally.Voters &^= tally.Bit(0)
 		}
 	}
 	extra += 2 * route.TransferTime(size)
@@ -264,8 +265,8 @@ func (c *commit) countLeader(g int, leader string, err error) {
 	isOwn := group.calls[0].node == leader
 	admits := isOwn && (err == nil || isNoVote(err)) && c.hold.isUsed() && !group.isAdmitted
 	if group.isAdmitted = group.isAdmitted || admits; isOwn {
-		if group.tally.recordAnswer(0, err == nil); err != nil && !route.MayBeOverload(err) {
-			group.tally.expected &^= bit(0)
+		if group.tally.RecordAnswer(0, err == nil); err != nil && !route.MayBeOverload(err) {
+			group.tally.Expected &^= tally.Bit(0)
 		}
 		c.noteNoVote(group, err)
 		c.decideGroup(g)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/leadership"
 	"github.com/dynaring/dynaring/coordinator/leadership/driver"
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -108,7 +109,7 @@ func (b *batch) verifyLeases(ctx context.Context, needsLeader func(*Write) bool)
 	}
 	b.Mu.Lock()
 	defer b.Mu.Unlock()
-	b.failStored(func(op operation) bool { return needsLeader(op.Write) && b.groupOf(op.key).result != quorumMet })
+	b.failStored(func(op operation) bool { return needsLeader(op.Write) && b.groupOf(op.key).result != tally.Met })
 }
 
 // hasTimelyCopy reports whether another node has stored some cells, and had not revoked their epoch then.
@@ -117,6 +118,6 @@ func (r *replication) hasTimelyCopy() bool {
 	defer r.Mu.Unlock()
 	return slices.ContainsFunc(r.calls, func(c *writeCall) bool {
 		g := &r.groups[c.group]
-		return c.node != r.q.router.Self() && g.tally.succeeded&^g.revoked&bit(c.pos) != 0
+		return c.node != r.q.router.Self() && g.tally.Succeeded&^g.revoked&tally.Bit(c.pos) != 0
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/panics"
 )
@@ -63,7 +64,7 @@ func (b *batch) lookUpOwners() {
 			return route.ErrNotOwner
 		}
 		g := b.groupFor(v, p, op.Quorum, self, owner)
-		need := b.groups[g].tally.need
+		need := b.groups[g].tally.Need
 		if reached := b.groups[g].reached; reached < need {
 			if q.router.AnyStatus(p.Owners, func(s route.Status) bool { return s.Contact == route.Paused }) { // it has fallen silent since the admission, where the next try waits
 				return route.ErrBusy
@@ -118,11 +119,11 @@ func (b *batch) outcome(op *operation) error {
 		return b.refusal
 	case op.Update.Err != nil:
 		return op.Update.Err
-	case op.Update.Delta.Cell() == nil || group.result == quorumMet:
+	case op.Update.Delta.Cell() == nil || group.result == tally.Met:
 		return nil
 	}
 	b.q.Counters.Uncertain.Add(1)
-	return &route.UncertainError{K: group.tally.acks(), W: group.tally.need, Dot: op.Update.Dot, Silent: group.unacknowledged(b.q.router.Self()), Why: b.why}
+	return &route.UncertainError{K: group.tally.Acks(), W: group.tally.Need, Dot: op.Update.Dot, Silent: group.unacknowledged(b.q.router.Self()), Why: b.why}
 }
 
 // finish ends the batch, and runs what some writes need before they are acknowledged. Mostly that is nothing.

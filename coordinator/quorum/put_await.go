@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/commitpoint"
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -100,7 +101,7 @@ func (r *replication) hedgeSync(now time.Time) time.Time {
 		return due
 	}
 	for _, c := range r.calls {
-		if t := &r.groups[c.group].tally; !c.syncAsked && t.required != 0 && t.succeeded&t.voters&bit(c.pos) != 0 {
+		if t := &r.groups[c.group].tally; !c.syncAsked && t.Required != 0 && t.Succeeded&t.Voters&tally.Bit(c.pos) != 0 {
 			c.syncAsked = true
 			r.Hold()
 			go r.q.peers.Call(c.node, peer.Foreground, peer.KindProbe, wire.ProbeSynced, r.Deadline, c.synced) // it may answer at once
@@ -116,7 +117,7 @@ func (c *writeCall) synced(reply peer.Reply) {
 	r.Mu.Lock()
 	defer r.Mu.Unlock()
 	if reply.Err == nil {
-		r.groups[c.group].tally.required = 0
+		r.groups[c.group].tally.Required = 0
 		r.decideGroup(c.group)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/ring/peer"
 )
@@ -18,13 +19,13 @@ import (
 // copies tracks the copies of one group's cells. Each owner is to store one. If an owner fails,
 // or falls silent while the caller waits, the next fallback covers for it: the fallback stores the
 // copy as a hint. If that fallback fails or is late, the next one covers for the same owner, until
-// one has the cells or none is left. tally.takeUnsent returns the nodes that the cells have to be
+// one has the cells or none is left. tally.TakeUnsent returns the nodes that the cells have to be
 // sent to.
 //
 // Reads ask owners, so a hint counts toward W only once all owners that are left have their copies. An
 // owner that is merely busy is never given up (invariant: read your writes).
 type copies struct {
-	tally        tally
+	tally        tally.Tally
 	calls        []copyCall      // by position: the node that made the cells, then the other owners, then fallbacks
 	origin       string          // of a forwarded write, which can serve as a relay; "": none
 	fallbacks    []string        // in the order in which they are tried
@@ -35,8 +36,8 @@ type copies struct {
 	transferTime time.Duration   // added to them for large cells
 	expires      time.Time       // from then on the cells are too old to be sent anywhere (invariant: no resurrection)
 	revoked      uint64          // nodes that had revoked the epoch when they stored their copy
-	refused      uint64          // see isRefusal
-	result       outcome
+	refused      uint64          // see route.CannotServe
+	result       tally.Outcome
 }
 
 // copyCall is one node's part of a quorum write: one copy on its way to that node.
@@ -57,7 +58,7 @@ type copyCall struct {
 func (k *copies) unacknowledged(self string) (names []string) {
 	for pos, c := range k.calls {
 		switch {
-		case k.tally.succeeded&bit(pos) != 0:
+		case k.tally.Succeeded&tally.Bit(pos) != 0:
 		case pos == 0:
 			names = append(names, self)
 		case c.owner != "": // a pending owner has no vote
@@ -88,8 +89,8 @@ func (k *copies) addMissingOwner(owner string) {
 // start asks all reachable nodes, and fallbacks for the owners that are unreachable or
 // cannot store. lost is for how many unreachable owners there is no fallback.
 func (k *copies) start(now time.Time, o peerState) (lost int) {
-	if k.tally.expected = k.tally.voters; k.calls[0].owner != k.calls[0].node {
-		k.tally.fallbacks |= bit(0) // no read asks a fallback coordinator while owners answer
+	if k.tally.Expected = k.tally.Voters; k.calls[0].owner != k.calls[0].node {
+		k.tally.Fallbacks |= tally.Bit(0) // no read asks a fallback coordinator while owners answer
 	}
 	for pos, c := range k.calls {
 		if c.node == "" {
@@ -111,7 +112,7 @@ func (k *copies) start(now time.Time, o peerState) (lost int) {
 
 // askNode marks a node's copy as due, and sets when it is hedged.
 func (k *copies) askNode(pos int, now time.Time, o peerState) {
-	k.tally.markAsked(pos)
+	k.tally.MarkAsked(pos)
 	switch c := &k.calls[pos]; {
 	case len(k.hedgeDelays) == 0:
 	case c.hint:
@@ -126,7 +127,7 @@ func (k *copies) askNode(pos int, now time.Time, o peerState) {
 // replaceOwner stops expecting the copy at pos, has a fallback cover for it, and reports
 // whether one does.
 func (k *copies) replaceOwner(pos int, now time.Time, o peerState) bool {
-	k.tally.expected &^= bit(pos)
+	k.tally.Expected &^= tally.Bit(pos)
 	return k.coverOwner(pos, now, o)
 }
 
@@ -165,16 +166,16 @@ func (k *copies) askFallback(owner string, now time.Time, o peerState) bool {
 			pos = len(k.calls) - 1
 		}
 	}
-	must := k.tally.needsFallbacks()
+	must := k.tally.NeedsFallbacks()
 	if pos == 0 && must && len(k.reserve) > 0 {
 		pos, k.reserve = k.reserve[0], k.reserve[1:]
-		k.tally.resetAnswer(pos)
+		k.tally.ResetAnswer(pos)
 	}
 	if pos == 0 {
 		return false
 	}
 	k.calls[pos] = copyCall{node: k.calls[pos].node, owner: owner, hint: true, force: must}
-	k.tally.addFallback(pos)
+	k.tally.AddFallback(pos)
 	k.askNode(pos, now, o)
 	return true
 }
@@ -183,10 +184,10 @@ func (k *copies) askFallback(owner string, now time.Time, o peerState) bool {
 // worth waiting for, as long as the quorum is not met. It returns when to call it again, at the
 // latest at next.
 func (k *copies) hedge(now, next time.Time, o peerState) time.Time {
-	if k.result != pending || k.tally.outcome() == quorumMet { // only awaited copies are missing
+	if k.result != tally.Pending || k.tally.Outcome() == tally.Met { // only awaited copies are missing
 		return next
 	}
-	for waiting := k.tally.waiting(); waiting != 0; waiting &= waiting - 1 {
+	for waiting := k.tally.Waiting(); waiting != 0; waiting &= waiting - 1 {
 		pos := bits.TrailingZeros64(waiting)
 		switch c := &k.calls[pos]; {
 		case c.covered || c.owner == "" || c.hedgeAt.IsZero():
@@ -208,8 +209,8 @@ func (k *copies) hedge(now, next time.Time, o peerState) time.Time {
 func (k *copies) mayBypass(pos int, o peerState) bool {
 	switch c := &k.calls[pos]; {
 	case c.hint:
-		return k.tally.needsFallbacks()
-	case pos == 0 && k.tally.expected != k.tally.voters: // only its sync is late, but another owner is missing
+		return k.tally.NeedsFallbacks()
+	case pos == 0 && k.tally.Expected != k.tally.Voters: // only its sync is late, but another owner is missing
 		return true
 	default:
 		return o.Status(c.node).NeedsHint()
@@ -222,12 +223,12 @@ func (k *copies) mayBypass(pos int, o peerState) bool {
 func (k *copies) retryLate(pos int, err error, now time.Time, o peerState) bool {
 	c := &k.calls[pos]
 	late := peer.CodeOf(err) == peer.CodeStale || errors.Is(err, peer.ErrLate) ||
-		errors.Is(err, peer.ErrTimeout) && k.result == pending && len(k.fallbacks) > 0 && k.isBusyOwner(pos, err, o)
+		errors.Is(err, peer.ErrTimeout) && k.result == tally.Pending && len(k.fallbacks) > 0 && k.isBusyOwner(pos, err, o)
 	if !late || c.retried || !now.Before(k.expires) {
 		return false
 	}
 	c.retried = true
-	k.tally.resetAnswer(pos)
+	k.tally.ResetAnswer(pos)
 	k.askNode(pos, now, o)
 	return true
 }
@@ -240,7 +241,7 @@ func (k *copies) retryRelayed(pos int, now time.Time, o peerState) bool {
 		return false
 	}
 	c.relayed = true
-	k.tally.resetAnswer(pos)
+	k.tally.ResetAnswer(pos)
 	k.askNode(pos, now, o)
 	return true
 }
@@ -248,11 +249,11 @@ func (k *copies) retryRelayed(pos int, now time.Time, o peerState) bool {
 // recordFailure records that a node has not stored its copy. It reports whether the copy is
 // retried or a fallback covers for it.
 func (k *copies) recordFailure(pos int, err error, now time.Time, o peerState) (covered bool) {
-	k.tally.recordAnswer(pos, false)
-	if isRefusal(err) {
-		k.refused |= bit(pos)
+	k.tally.RecordAnswer(pos, false)
+	if route.CannotServe(err) {
+		k.refused |= tally.Bit(pos)
 	}
-	if peer.CodeOf(err) == 0 && k.retryRelayed(pos, now, o) {
+	if route.MayBeCutOff(err) && k.retryRelayed(pos, now, o) {
 		return true
 	}
 	if c := &k.calls[pos]; c.hint && !c.force && peer.CodeOf(err) == peer.CodeHintsFull {
@@ -266,7 +267,7 @@ func (k *copies) recordFailure(pos int, err error, now time.Time, o peerState) (
 
 // isBusyOwner reports whether an owner's copy has failed only because of the owner's load.
 func (k *copies) isBusyOwner(pos int, err error, o peerState) bool {
-	return pos > 0 && k.tally.expected&bit(pos) != 0 && route.MayBeOverload(err) && !o.Status(k.calls[pos].node).NeedsHint()
+	return pos > 0 && k.tally.Expected&tally.Bit(pos) != 0 && route.MayBeOverload(err) && !o.Status(k.calls[pos].node).NeedsHint()
 }
 
 // decideResult sets the result once it is known, and reports whether this call has set it. A
@@ -274,14 +275,14 @@ func (k *copies) isBusyOwner(pos int, err error, o peerState) bool {
 // many nodes have stored the write. But a commit that has lost its leader waits for no owner that was
 // given up: it has to store its writes anew, and holds up the failover until then.
 func (k *copies) decideResult() (justNow bool) {
-	now, waiting := k.tally.outcome(), k.tally.waiting()
-	if k.tally.required&k.tally.failed != 0 {
-		waiting &= k.tally.expected | k.tally.fallbacks
+	now, waiting := k.tally.Outcome(), k.tally.Waiting()
+	if k.tally.Required&k.tally.Failed != 0 {
+		waiting &= k.tally.Expected | k.tally.Fallbacks
 	}
 	switch {
-	case k.result != pending || now == pending,
-		now == quorumMissed && waiting&k.tally.voters != 0,
-		now == quorumMet && waiting&k.awaited != 0:
+	case k.result != tally.Pending || now == tally.Pending,
+		now == tally.Missed && waiting&k.tally.Voters != 0,
+		now == tally.Met && waiting&k.awaited != 0:
 		return false
 	}
 	k.result = now

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -80,10 +81,10 @@ func TestCopies(t *testing.T) {
 		need := 0
 		d.ScanArgs(t, "need", &need)
 		d.MaybeScanArgs(t, "origin", &k.origin)
-		k.tally = newTally(need, bit(1+len(present))-1)
-		k.tally.loose = true
+		k.tally = tally.New(need, tally.Bit(1+len(present))-1)
+		k.tally.Loose = true
 		if d.HasArg("commit") { // n0 is its leader
-			k.tally.required, k.calls[0].covered = bit(0), true
+			k.tally.Required, k.calls[0].covered = tally.Bit(0), true
 		}
 		began := time.Unix(0, 0)
 		now := began
@@ -91,7 +92,7 @@ func TestCopies(t *testing.T) {
 
 		var out strings.Builder
 		say := func(what, more string) {
-			fmt.Fprintf(&out, "%s: %s%v, %d of %d%s\n", what, sentTo(&k), k.result, k.tally.acks(), k.tally.need, more)
+			fmt.Fprintf(&out, "%s: %s%v, %d of %d%s\n", what, sentTo(&k), k.result, k.tally.Acks(), k.tally.Need, more)
 		}
 		more := ""
 		if lost := k.start(now, o); lost > 0 {
@@ -140,7 +141,7 @@ func answerOf(t *testing.T, d *datadriven.TestData, k *copies, node, what string
 	case !known:
 		d.Fatalf(t, "%q?", what)
 	case failure == nil:
-		k.tally.recordAnswer(pos, true)
+		k.tally.RecordAnswer(pos, true)
 	case k.retryLate(pos, failure, now, o):
 	case !k.recordFailure(pos, failure, now, o):
 		more = ", nobody covers for it"
@@ -152,7 +153,7 @@ func answerOf(t *testing.T, d *datadriven.TestData, k *copies, node, what string
 // sentTo describes what is sent now.
 func sentTo(k *copies) string {
 	var all []string
-	for to := k.tally.takeUnsent(); to != 0; to &= to - 1 {
+	for to := k.tally.TakeUnsent(); to != 0; to &= to - 1 {
 		c := k.calls[bits.TrailingZeros64(to)]
 		s := c.node
 		if c.hint {
@@ -189,29 +190,29 @@ func TestAcknowledgedWriteMeetsEveryRead(t *testing.T) {
 func checkOneWrite(t *rapid.T) {
 	groups := rapid.SampledFrom([][]uint64{{0b111}, {0b111, 0b1110}, {0b111, 0b1011}, {0b1110}, {0b1110, 0b11100}}).Draw(t, "groups")
 	owners, o, now := groups[0]|groups[len(groups)-1], newScripted(), time.Unix(0, 0)
-	k := copies{fallbacks: []string{"f1", "f2", "f3"}, expires: now.Add(wire.OpLifetime), tally: newTally(2, owners|bit(0))}
+	k := copies{fallbacks: []string{"f1", "f2", "f3"}, expires: now.Add(wire.OpLifetime), tally: tally.New(2, owners|tally.Bit(0))}
 	for pos := range bits.Len64(owners) {
 		name := fmt.Sprint("n", pos)
 		k.calls, k.hedgeDelays = append(k.calls, copyCall{node: name, owner: name}), append(k.hedgeDelays, time.Millisecond)
 	}
-	if owners&bit(0) == 0 {
+	if owners&tally.Bit(0) == 0 {
 		k.calls[0].owner = ""
 	}
-	if k.tally.loose = true; len(groups) > 1 {
-		k.tally.groups = &[]ownerGroup{{2, 3, groups[0]}, {2, 3, groups[1]}}
+	if k.tally.Loose = true; len(groups) > 1 {
+		k.tally.Groups = &[]tally.Group{{Need: 2, Width: 3, Members: groups[0]}, {Need: 2, Width: 3, Members: groups[1]}}
 	}
-	working := owners &^ bit(0) // the writer has the write in memory
-	for k.start(now, o); k.result == pending && k.tally.waiting() != 0; k.decideResult() {
-		waiting := k.tally.waiting()
+	working := owners &^ tally.Bit(0) // the writer has the write in memory
+	for k.start(now, o); k.result == tally.Pending && k.tally.Waiting() != 0; k.decideResult() {
+		waiting := k.tally.Waiting()
 		for range rapid.IntRange(0, bits.OnesCount64(waiting)-1).Draw(t, "nodes before the next to answer") {
 			waiting &= waiting - 1
 		}
 		pos := bits.TrailingZeros64(waiting)
 		switch rapid.SampledFrom([]string{"stores", "stores", "fails", "is overloaded", "is late"}).Draw(t, "answer") {
 		case "stores":
-			k.tally.recordAnswer(pos, true)
+			k.tally.RecordAnswer(pos, true)
 		case "fails":
-			working &^= bit(pos)
+			working &^= tally.Bit(pos)
 			k.recordFailure(pos, peer.ErrLost, now, o)
 		case "is overloaded":
 			k.recordFailure(pos, peer.ErrOverloaded, now, o)
@@ -221,8 +222,8 @@ func checkOneWrite(t *rapid.T) {
 		}
 	}
 	for _, group := range groups {
-		stored := k.tally.succeeded
-		if k.result == quorumMet && bits.OnesCount64(group&stored) < 2 && group&working&^stored != 0 {
+		stored := k.tally.Succeeded
+		if k.result == tally.Met && bits.OnesCount64(group&stored) < 2 && group&working&^stored != 0 {
 			t.Fatalf("acknowledged by %b, although %b of the owners %b work", stored, group&working, group)
 		}
 	}

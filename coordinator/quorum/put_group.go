@@ -3,6 +3,7 @@ package quorum
 import (
 	"slices"
 
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -52,7 +53,7 @@ func (r *replication) groupFor(v *route.View, p *ring.Preference, asked route.Qu
 	q, self, need := r.q, r.q.router.Self(), r.q.writeQuorum(asked, p)
 	for i := range r.groups {
 		g := &r.groups[i]
-		isAlike := g.list.Set == p.Set && g.tally.need == need && g.isStrict == asked.Strict && g.calls[0].node == writer
+		isAlike := g.list.Set == p.Set && g.tally.Need == need && g.isStrict == asked.Strict && g.calls[0].node == writer
 		if isAlike && (g.allOwnersUp || g.isStrict || slices.Equal(g.fallbacks, q.writeFallbacks(p, need))) {
 			return i
 		}
@@ -110,10 +111,10 @@ func (r *replication) groupFor(v *route.View, p *ring.Preference, asked route.Qu
 // and the current owners, r.nodes[:current].
 func (r *replication) initTally(g *writeGroup, p *ring.Preference, need, current int) {
 	q, writer := r.q, g.calls[0].node
-	g.tally = newTally(need, bit(1+current)-1)
-	g.tally.groups, g.tally.loose = jointGroups(p, need, writer, r.nodes[:current]), !g.isStrict
+	g.tally = tally.New(need, tally.Bit(1+current)-1)
+	g.tally.Groups, g.tally.Loose = tally.JointGroups(p, need, writer, r.nodes[:current]), !g.isStrict
 	if q.replica.OnlyCoordinatorSyncs() && !g.isStrict {
-		g.tally.required = bit(0)
+		g.tally.Required = tally.Bit(0)
 	}
 	g.awaited = q.awaitedOrigin(r.origin, r.nodes[:current], need)
 	if len(g.fallbacks) > 0 {
@@ -125,9 +126,9 @@ func (r *replication) initTally(g *writeGroup, p *ring.Preference, need, current
 	}
 	if g.isStrict {
 		if !g.owner {
-			g.tally.voters &^= bit(0)
+			g.tally.Voters &^= tally.Bit(0)
 		}
-		g.reached = g.tally.votes(g.tally.voters)
+		g.reached = g.tally.Votes(g.tally.Voters)
 	} else if g.reached = 1 + current; g.reached < need {
 		g.reached = q.router.CountReachable(need, p.Owners, g.fallbacks)
 	}

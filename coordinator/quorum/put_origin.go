@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 )
 
@@ -22,7 +23,7 @@ func (q *Quorums) awaitedOrigin(origin string, owners []string, need int) uint64
 	if i < 0 || need < 2 || q.router.Status(origin).IsDegraded() {
 		return 0
 	}
-	return bit(i + 1)
+	return tally.Bit(i + 1)
 }
 
 // limitExtraWait ends the wait for copies beyond the quorum once its time is over. It returns

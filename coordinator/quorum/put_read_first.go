@@ -96,7 +96,7 @@ func (b *batch) takeLease(u int, p *ring.Preference) bool {
 		return false
 	}
 	b.isVerified = b.isVerified || b.q.isVerified(&b.req, p)
-	if read.leased = b.isVerified || b.groupOf(int32(u)).tally.need > 1; read.leased {
+	if read.leased = b.isVerified || b.groupOf(int32(u)).tally.Need > 1; read.leased {
 		b.q.Counters.LeasedReads.Add(1)
 	}
 	return read.leased

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/leadership"
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -114,7 +115,7 @@ func (r *replication) sendGroups(bytes int) {
 		if len(group.cells) > 0 {
 			r.startCopies(g, route.TransferTime(len(group.body)))
 		} else { // nothing has to be stored
-			group.result = quorumMet
+			group.result = tally.Met
 			r.open--
 		}
 		calls := r.calls[first:]
@@ -153,7 +154,7 @@ func (r *replication) startCopies(g int, extra time.Duration) {
 // is held. The caller sends the calls after releasing it.
 func (r *replication) makeCalls(g int, now time.Time) {
 	group := &r.groups[g]
-	for to := group.tally.takeUnsent(); to != 0; to &= to - 1 {
+	for to := group.tally.TakeUnsent(); to != 0; to &= to - 1 {
 		r.calls = route.Grow(r.calls)
 		c := r.calls[len(r.calls)-1]
 		if c == nil {
@@ -249,8 +250,8 @@ func (c *writeCall) answered(reply peer.Reply) {
 	}
 	r.Mu.Lock()
 	c.mayLack = c.mayLack || !hasAdmitted(reply.Err)
-	if g := &r.groups[c.group]; r.epoch != 0 && r.epoch <= revoked && g.tally.succeeded&bit(c.pos) == 0 {
-		g.revoked |= bit(c.pos)
+	if g := &r.groups[c.group]; r.epoch != 0 && r.epoch <= revoked && g.tally.Succeeded&tally.Bit(c.pos) == 0 {
+		g.revoked |= tally.Bit(c.pos)
 	}
 	if c.err == nil {
 		c.err = reply.Err
@@ -277,7 +278,7 @@ func (c *writeCall) answered(reply peer.Reply) {
 	switch {
 	case err == nil || group.calls[c.pos].open == 0:
 		r.recordAnswer(c.group, c.pos, err, now)
-	case c.relayed && group.result == pending && r.q.router.Status(c.node).NeedsHint(): // the direct copy may still arrive
+	case c.relayed && group.result == tally.Pending && r.q.router.Status(c.node).NeedsHint(): // the direct copy may still arrive
 		group.replaceOwner(c.pos, now, r.q.router)
 		r.makeCalls(c.group, now)
 		r.decideGroup(c.group)
@@ -355,8 +356,8 @@ func (r *replication) ownAnswer(g *writeGroup, err error) error {
 func (r *replication) recordAnswer(g, pos int, err error, now time.Time) {
 	group := &r.groups[g]
 	switch {
-	case err == nil || group.tally.succeeded&bit(pos) != 0:
-		group.tally.recordAnswer(pos, true)
+	case err == nil || group.tally.Succeeded&tally.Bit(pos) != 0:
+		group.tally.RecordAnswer(pos, true)
 	case group.retryLate(pos, err, now, r.q.router):
 	default:
 		if remote, ok := err.(*peer.RemoteError); ok && remote.Code == peer.CodeRefused {

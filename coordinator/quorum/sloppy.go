@@ -56,13 +56,13 @@ func (d *readDriver) mayMissHints(v *route.View, p *ring.Preference, it *readIte
 // startSloppy makes a group's quorum sloppy from the start, because too few owners can be
 // reached. If this node is not an owner, its own hints count as an answer.
 func (d *readDriver) startSloppy(g *readGroup) {
-	if p := d.ring.Lookup(d.items[g.items[0]].key.Slot); route.QuorumLost(p, g.tally.need) && bits.OnesCount64(g.owners) == len(p.Owners) {
-		g.fallbacks, g.tally.required = d.q.readFallbacks(p, g.tally.need), g.owners
+	if p := d.ring.Lookup(d.items[g.items[0]].key.Slot); route.QuorumLost(p, g.tally.Need) && bits.OnesCount64(g.owners) == len(p.Owners) {
+		g.fallbacks, g.tally.Required = d.q.readFallbacks(p, g.tally.Need), g.owners
 	}
 	if !g.selfIsOwner() && d.readLocalHints(g) {
-		g.tally.addFallback(0)
-		g.tally.markAsked(0)
-		g.tally.recordAnswer(0, true)
+		g.tally.AddFallback(0)
+		g.tally.MarkAsked(0)
+		g.tally.RecordAnswer(0, true)
 	}
 	g.addFallbacks(d.q.router)
 }
@@ -91,13 +91,13 @@ func (d *readDriver) readLocalHints(g *readGroup) bool {
 
 // ownerAnswered reports whether a current owner has answered. Only an owner's answer proves
 // that a key is absent.
-func (g *readGroup) ownerAnswered() bool { return g.tally.succeeded&g.owners != 0 }
+func (g *readGroup) ownerAnswered() bool { return g.tally.Succeeded&g.owners != 0 }
 
 // ownerVotes returns the votes that a group has without those of fallbacks.
 func (g *readGroup) ownerVotes() int {
 	strict := g.tally
-	strict.loose = false
-	return strict.votes(strict.succeeded & g.owners)
+	strict.Loose = false
+	return strict.Votes(strict.Succeeded & g.owners)
 }
 
 // strictQuorum returns the R of a [Strict] write. An owner that is not healthy may never answer, so

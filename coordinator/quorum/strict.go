@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/vote"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -151,10 +152,10 @@ func (b *batch) recountVotes(ctx context.Context) {
 		}
 		b.Mu.Lock()
 		isStored := b.stage != refused && b.ending != dropped
-		isMet, ringsDiffer := g.result == quorumMet, g.ringsDiffer
+		isMet, ringsDiffer := g.result == tally.Met, g.ringsDiffer
 		b.Mu.Unlock()
 		if isStored && (b.hasOtherBallots(g) || !isMet && ringsDiffer) {
-			isMet = b.q.CollectVotes(ctx, g.cells, g.tally.need, b.appliedAt)
+			isMet = b.q.CollectVotes(ctx, g.cells, g.tally.Need, b.appliedAt)
 			b.setResult(g, isMet)
 		}
 		for n := 0; n < len(g.cells) && !isMet; n++ { // an owner may have what this node lacks, and only a read finds that
@@ -166,8 +167,8 @@ func (b *batch) recountVotes(ctx context.Context) {
 func (b *batch) setResult(g *writeGroup, isMet bool) {
 	b.Mu.Lock()
 	defer b.Mu.Unlock()
-	if g.result = quorumMissed; isMet {
-		g.result = quorumMet
+	if g.result = tally.Missed; isMet {
+		g.result = tally.Met
 	}
 }
 

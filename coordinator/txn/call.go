@@ -106,9 +106,6 @@ func (p *Participant) callWithCommands(node string, m *Message) (Response, error
 	}
 }
 
-// mayBeCutOff reports whether a call has failed without any answer.
-func mayBeCutOff(err error) bool { return err != nil && peer.CodeOf(err) == 0 }
-
 // redeliver sends a commit or an abort again until its leader answers, so that a cut link keeps no slot locked. One more
 // try is not enough: a link that is cut in one direction seems to be up whenever an old answer arrives. It gives up on a
 // leader that is absent.
@@ -122,7 +119,7 @@ func (p *Participant) redeliver(node string, m *Message) locktable.State {
 		if err == nil {
 			return r.State
 		}
-		if !mayBeCutOff(err) {
+		if !route.MayBeCutOff(err) {
 			break
 		}
 	}

@@ -1,4 +1,4 @@
-package quorum
+package tally
 
 import (
 	"fmt"
@@ -23,19 +23,19 @@ func TestTally(t *testing.T) {
 				d.ScanArgs(t, "need", &need)
 			case "present":
 				for _, n := range arg.Vals {
-					voters |= bit(len(names))
+					voters |= Bit(len(names))
 					names = append(names, n)
 				}
 			default: // pending, down, fallback: positions without a vote
 				names = append(names, arg.Vals...)
 			}
 		}
-		y := newTally(need, voters)
+		y := New(need, voters)
 		var out strings.Builder
 		say := func(what string) {
-			fmt.Fprintf(&out, "%s: %v, %d of %d", what, y.outcome(), y.acks(), y.need)
-			if y.outcome() == pending {
-				fmt.Fprintf(&out, ", %d more to ask", y.shortfall())
+			fmt.Fprintf(&out, "%s: %v, %d of %d", what, y.Outcome(), y.Acks(), y.Need)
+			if y.Outcome() == Pending {
+				fmt.Fprintf(&out, ", %d more to ask", y.Shortfall())
 			}
 			out.WriteByte('\n')
 		}
@@ -48,15 +48,15 @@ func TestTally(t *testing.T) {
 			}
 			switch what {
 			case "is asked":
-				y.markAsked(pos)
+				y.MarkAsked(pos)
 			case "stands in", "is asked once more":
-				y.addFallback(pos)
-				y.resetAnswer(pos)
-				y.markAsked(pos)
+				y.AddFallback(pos)
+				y.ResetAnswer(pos)
+				y.MarkAsked(pos)
 			case "acks":
-				y.recordAnswer(pos, true)
+				y.RecordAnswer(pos, true)
 			case "fails":
-				y.recordAnswer(pos, false)
+				y.RecordAnswer(pos, false)
 			default:
 				d.Fatalf(t, "%q?", what)
 			}
@@ -67,13 +67,13 @@ func TestTally(t *testing.T) {
 }
 
 // open returns the set of voters that have not been asked yet.
-func (t *tally) open() uint64 { return t.voters &^ (t.asked | t.succeeded | t.failed) }
+func (t *Tally) open() uint64 { return t.Voters &^ (t.Asked | t.Succeeded | t.Failed) }
 
 // drawTally draws a quorum and one answer for each of some of its owners.
-func drawTally(t *rapid.T) (y tally, answers []answered) {
+func drawTally(t *rapid.T) (y Tally, answers []answered) {
 	width := rapid.IntRange(1, 9).Draw(t, "owners")
 	voters := rapid.Uint64Range(0, 1<<width-1).Draw(t, "voters")
-	y = newTally(rapid.IntRange(0, width).Draw(t, "need"), voters)
+	y = New(rapid.IntRange(0, width).Draw(t, "need"), voters)
 	for pos := range width {
 		if rapid.Bool().Draw(t, "answers") {
 			answers = append(answers, answered{pos, rapid.Bool().Draw(t, "ok")})
@@ -87,9 +87,9 @@ type answered struct {
 	ok  bool
 }
 
-func (y tally) after(answers []answered) tally {
+func (y Tally) after(answers []answered) Tally {
 	for _, a := range answers {
-		y.recordAnswer(a.pos, a.ok)
+		y.RecordAnswer(a.pos, a.ok)
 	}
 	return y
 }
@@ -115,9 +115,9 @@ func TestTallyCounts(t *testing.T) {
 			again[i].ok = rapid.Bool().Draw(t, "ok the second time")
 		}
 		got := y.after(answers).after(again)
-		acks, possible := 0, bits.OnesCount64(y.voters)
+		acks, possible := 0, bits.OnesCount64(y.Voters)
 		for _, a := range answers {
-			votes := y.voters&bit(a.pos) != 0
+			votes := y.Voters&Bit(a.pos) != 0
 			if votes && a.ok {
 				acks++
 			}
@@ -125,15 +125,15 @@ func TestTallyCounts(t *testing.T) {
 				possible--
 			}
 		}
-		want := pending
+		want := Pending
 		switch {
-		case acks >= y.need:
-			want = quorumMet
-		case possible < y.need:
-			want = quorumMissed
+		case acks >= y.Need:
+			want = Met
+		case possible < y.Need:
+			want = Missed
 		}
-		if got.outcome() != want || got.acks() != acks {
-			t.Fatalf("%v with %d acks, want %v with %d", got.outcome(), got.acks(), want, acks)
+		if got.Outcome() != want || got.Acks() != acks {
+			t.Fatalf("%v with %d acks, want %v with %d", got.Outcome(), got.Acks(), want, acks)
 		}
 	})
 }
@@ -142,10 +142,10 @@ func TestTallyCounts(t *testing.T) {
 func TestTallyDecidesOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		y, answers := drawTally(t)
-		decided := y.outcome()
+		decided := y.Outcome()
 		for _, a := range answers {
-			o := y.recordAnswer(a.pos, a.ok)
-			if decided != pending && o != decided {
+			o := y.RecordAnswer(a.pos, a.ok)
+			if decided != Pending && o != decided {
 				t.Fatalf("%v became %v", decided, o)
 			}
 			decided = o
@@ -158,19 +158,19 @@ func TestTallyDecidesOnce(t *testing.T) {
 func TestTallyShortfall(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		y, _ := drawTally(t)
-		for y.outcome() == pending {
-			ask := y.shortfall()
+		for y.Outcome() == Pending {
+			ask := y.Shortfall()
 			if ask == 0 || bits.OnesCount64(y.open()) < ask {
 				t.Fatalf("pending with %d to ask of %b, nobody waited for", ask, y.open())
 			}
 			for range ask {
-				y.markAsked(bits.TrailingZeros64(y.open()))
+				y.MarkAsked(bits.TrailingZeros64(y.open()))
 			}
-			if y.shortfall() != 0 {
-				t.Fatalf("short by %d after asking", y.shortfall())
+			if y.Shortfall() != 0 {
+				t.Fatalf("short by %d after asking", y.Shortfall())
 			}
-			for w := y.waiting(); w != 0; w &= w - 1 {
-				y.recordAnswer(bits.TrailingZeros64(w), rapid.Bool().Draw(t, "ok"))
+			for w := y.Waiting(); w != 0; w &= w - 1 {
+				y.RecordAnswer(bits.TrailingZeros64(w), rapid.Bool().Draw(t, "ok"))
 			}
 		}
 	})
@@ -179,27 +179,23 @@ func TestTallyShortfall(t *testing.T) {
 // No number of other answers replaces that of a required voter, such as the writer if it alone
 // syncs.
 func TestTallyRequiredVoter(t *testing.T) {
-	with := func(answers ...int) outcome { // positions that succeed; -1-pos for one that fails
-		tl := newTally(2, 7)
-		tl.required = bit(0)
+	with := func(answers ...int) Outcome { // positions that succeed; -1-pos for one that fails
+		tl := New(2, 7)
+		tl.Required = Bit(0)
 		for _, a := range answers {
-			tl.recordAnswer(max(a, -1-a), a >= 0)
+			tl.RecordAnswer(max(a, -1-a), a >= 0)
 		}
-		return tl.outcome()
+		return tl.Outcome()
 	}
 	for _, c := range []struct {
 		answers []int
-		want    outcome
+		want    Outcome
 	}{
-		{[]int{1, 2}, pending}, {[]int{1, 2, 0}, quorumMet}, {[]int{0, 1}, quorumMet}, {[]int{0}, pending},
-		{[]int{1, 2, -1}, quorumMissed}, {[]int{-1}, quorumMissed}, {[]int{0, -2, -3}, quorumMissed},
+		{[]int{1, 2}, Pending}, {[]int{1, 2, 0}, Met}, {[]int{0, 1}, Met}, {[]int{0}, Pending},
+		{[]int{1, 2, -1}, Missed}, {[]int{-1}, Missed}, {[]int{0, -2, -3}, Missed},
 	} {
 		if got := with(c.answers...); got != c.want {
 			t.Errorf("%v: %v, want %v", c.answers, got, c.want)
 		}
 	}
-}
-
-func (o outcome) String() string {
-	return [...]string{"pending", "enough", "failed"}[o]
 }
