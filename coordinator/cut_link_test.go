@@ -112,6 +112,9 @@ func TestRepeatableFrameLeavesCutLink(t *testing.T) {
 				if hasWaited := took >= 2*route.DefaultTimeout; hasWaited != c.isPatient || string(got.Reply) != c.want {
 					t.Errorf("%q, %v after %v", got.Reply, got.Err, took)
 				}
+				if n := origin.Forwarder.Counters.Forwarded.Load(); (n == 0) != c.isIdempotent {
+					t.Errorf("%d commands count as a client's", n)
+				}
 			})
 		})
 	}

@@ -45,7 +45,7 @@ type Stats struct {
 	RepairsFailed  uint64
 	RepairsDropped uint64 // because too many were queued, or they had become too old
 
-	Forwarded    uint64 // commands forwarded to another node
+	Forwarded    uint64 // clients' commands forwarded to another node
 	Rerouted     uint64 // of those, commands sent to a further node
 	Served       uint64 // commands that other nodes forwarded to this one
 	ServeRefused uint64 // frames of those, refused because too many were queued
