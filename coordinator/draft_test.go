@@ -59,6 +59,35 @@ func TestPatchesShareOneVersion(t *testing.T) {
 	})
 }
 
+// A pipeline's patches share a version too, also between those of another key, and no reply shows a later patch.
+func TestPatchesOfABatchShareOneVersion(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, Options{}, func(r *rig) {
+		do, pipeline := r.client(), r.pipelines(false)
+		leader, _, _ := r.ownersOf("{t}")
+		do(leader, "SETRANGE {t}a 100000 x")
+		do(leader, "SETRANGE {t}b 100000 x")
+		var lines []string
+		for range 10 {
+			lines = append(lines, "BITFIELD {t}a INCRBY u8 0 1", "BITFIELD {t}b INCRBY u8 0 1")
+		}
+		before, _ := leader.replica.Get(key("{t}a"))
+		for i, call := range pipeline(leader, lines...) {
+			if got := string(call.Reply.Append(nil, proto.RESP2)); got != fmt.Sprintf("*1\r\n:%d\r\n", i/2+1) {
+				t.Errorf("patch %d answers %q (%v)", i, got, call.Err)
+			}
+		}
+		time.Sleep(time.Second)
+		for _, n := range r.nodes {
+			after, _ := n.replica.Get(key("{t}a"))
+			made := after.Versions[0].Dot.Counter - before.Versions[0].Dot.Counter
+			if was, is := before.Versions[0].Value[0], after.Versions[0].Value[0]; made != 1 || was != 0 || is != 10 {
+				t.Errorf("at %s, %d versions have made %d of %d", n.name, made, is, was)
+			}
+		}
+	})
+}
+
 // A patch in place changes no earlier reply, and nothing outside of its transaction.
 func TestPatchesChangeOnlyTheirDraft(t *testing.T) {
 	t.Parallel()
