@@ -20,10 +20,7 @@ func (s *Sketch) Count() (uint64, error) {
 // Count estimates how many elements the registers have seen, by O. Ertl, "New
 // cardinality estimation algorithms for HyperLogLog sketches" (2017), algorithm 6.
 func (r *Registers) Count() uint64 {
-	var ranks [64]int
-	for _, rank := range r {
-		ranks[rank&63]++
-	}
+	ranks := r.histogram()
 	const (
 		m     = float64(registers)
 		alpha = 0.721347520444481703680 // 1 / (2 ln 2)
@@ -34,6 +31,23 @@ func (r *Registers) Count() uint64 {
 	}
 	z += m * sigma(float64(ranks[0])/m)
 	return uint64(math.Round(alpha * m * m / z))
+}
+
+// histogram returns how many registers have each rank. Neighbours often have the same rank, so each of four
+// counts in a table of its own, and does not wait for the other's increment.
+func (r *Registers) histogram() (ranks [64]int32) {
+	var second, third, fourth [64]int32
+	for i := 0; i < registers; i += 4 {
+		four := binary.LittleEndian.Uint32(r[i:])
+		ranks[four&63]++
+		second[four>>8&63]++
+		third[four>>16&63]++
+		fourth[four>>24&63]++
+	}
+	for k := range ranks {
+		ranks[k] += second[k] + third[k] + fourth[k]
+	}
+	return ranks
 }
 
 func sigma(x float64) float64 {

@@ -30,7 +30,8 @@ var (
 
 // Sketch is a HyperLogLog. The zero value is invalid: use New or Parse.
 type Sketch struct {
-	b []byte
+	b        []byte
+	borrowed bool // b is still the caller's of Parse
 }
 
 // New returns an empty sketch.
@@ -38,7 +39,7 @@ func New() *Sketch {
 	b := make([]byte, headerSize, headerSize+2)
 	copy(b, magic)
 	b[4] = encodingSparse
-	return &Sketch{append(b, 0x40|(registers-1)>>8, (registers-1)&0xff)}
+	return &Sketch{b: append(b, 0x40|(registers-1)>>8, (registers-1)&0xff)}
 }
 
 // Is reports whether a value has the header of a sketch.
@@ -49,23 +50,33 @@ func Is(b []byte) bool {
 	return b[4] == encodingSparse || len(b) == denseSize
 }
 
-// Parse returns the sketch in a copy of b, or ErrNotSketch. Damage inside a sparse sketch is
-// reported as ErrCorrupted only when it is read.
+// Parse returns the sketch in b, or ErrNotSketch. Its first change copies b. Damage inside a sparse
+// sketch is reported as ErrCorrupted only when it is read.
 func Parse(b []byte) (*Sketch, error) {
 	if !Is(b) {
 		return nil, ErrNotSketch
 	}
-	return &Sketch{append(make([]byte, 0, len(b)+8), b...)}, nil
+	return &Sketch{b: b, borrowed: true}, nil
 }
 
-// Bytes returns the sketch as it is stored. The slice is the sketch's.
+// own must precede each change of the sketch's bytes.
+func (s *Sketch) own() {
+	if s.borrowed {
+		s.b, s.borrowed = append(make([]byte, 0, len(s.b)+8), s.b...), false
+	}
+}
+
+// Bytes returns the sketch as it is stored. The slice must not be changed.
 func (s *Sketch) Bytes() []byte { return s.b }
 
 func (s *Sketch) dense() bool { return s.b[4] == encodingDense }
 
 // Outdate marks the count that the header caches as out of date, as every write
 // of a sketch does.
-func (s *Sketch) Outdate() { s.b[headerSize-1] |= 0x80 }
+func (s *Sketch) Outdate() {
+	s.own()
+	s.b[headerSize-1] |= 0x80
+}
 
 // cached returns the count that the header holds, if it is up to date.
 func (s *Sketch) cached() (n uint64, ok bool) {
@@ -94,11 +105,11 @@ func (s *Sketch) raise(index int, rank uint8) (changed bool, err error) {
 			return false, err
 		}
 	}
-	r := s.b[headerSize:]
-	if denseAt(r, index) >= rank {
+	if denseAt(s.b[headerSize:], index) >= rank {
 		return false, nil
 	}
-	setDense(r, index, rank)
+	s.own()
+	setDense(s.b[headerSize:], index, rank)
 	s.Outdate()
 	return true, nil
 }
@@ -126,9 +137,7 @@ type Registers [registers]uint8
 // Merge raises the registers to those of a sketch.
 func (r *Registers) Merge(s *Sketch) error {
 	if s.dense() {
-		for i := range r {
-			r[i] = max(r[i], denseAt(s.b[headerSize:], i))
-		}
+		r.mergeDense((*[denseSize]byte)(s.b))
 		return nil
 	}
 	at := 0
@@ -147,6 +156,30 @@ func (r *Registers) Merge(s *Sketch) error {
 		return ErrCorrupted
 	}
 	return nil
+}
+
+// mergeDense is Merge for a dense sketch. It takes eight registers at a time, which are six bytes.
+func (r *Registers) mergeDense(sketch *[denseSize]byte) {
+	for i, end := 0, headerSize+6; i < registers; i, end = i+8, end+6 {
+		packed := binary.LittleEndian.Uint64(sketch[end-8:end]) >> 16
+		own := r[i : i+8]
+		binary.LittleEndian.PutUint64(own, maxOfBytes(binary.LittleEndian.Uint64(own), unpack(packed)))
+	}
+}
+
+// unpack gives each of eight packed registers a byte. It moves the upper four apart from the lower, then pairs, and then
+// single registers.
+func unpack(x uint64) uint64 {
+	x = x&0xffffff | (x>>24)<<32
+	x = x&0x00000fff00000fff | (x&0x00fff00000fff000)<<4
+	return x&0x003f003f003f003f | (x&0x0fc00fc00fc00fc0)<<2
+}
+
+// maxOfBytes returns the higher of each pair of bytes, which are below 128.
+func maxOfBytes(a, b uint64) uint64 {
+	const high = 0x8080808080808080
+	isA := (((a | high) - b) & high) >> 7 * 0xff // a byte keeps its high bit unless b's is higher
+	return a&isA | b&^isA
 }
 
 // Merge raises each register to its maximum over all sketches. The result is dense if any of

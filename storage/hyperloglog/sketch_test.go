@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -44,6 +45,47 @@ func TestSparseAndDenseAgree(t *testing.T) {
 		}
 		if again, err := Parse(sparse.Bytes()); err != nil || regs(t, again) != want {
 			t.Fatalf("parsed anew: %v", err)
+		}
+	})
+}
+
+// Eight registers at a time give what one at a time does, whatever their six bits are.
+func TestDenseRegistersInWords(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		random := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
+		s := New()
+		if err := s.makeDense(); err != nil {
+			t.Fatal(err)
+		}
+		var got, want Registers
+		var ranks [64]int32
+		for i := range got {
+			own, other := uint8(random.IntN(64)), uint8(random.IntN(64))
+			setDense(s.b[headerSize:], i, other)
+			got[i], want[i] = own, max(own, other)
+			ranks[want[i]]++
+		}
+		if err := got.Merge(s); err != nil || got != want || got.histogram() != ranks {
+			t.Fatalf("the registers or their histogram differ (%v)", err)
+		}
+	})
+}
+
+// A sketch never changes the value that it was parsed from, which other readers share.
+func TestParsedValueIsKept(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		stored, other := draw(t, "stored"), draw(t, "other")
+		if rapid.Bool().Draw(t, "dense") {
+			_ = stored.makeDense()
+		}
+		stored.b[headerSize-1] = 0 // so that Outdate changes it
+		before := bytes.Clone(stored.b)
+		s, err := Parse(stored.b)
+		if err == nil {
+			err = s.Merge(other)
+		}
+		if s.Outdate(); err != nil || !bytes.Equal(stored.b, before) {
+			t.Fatalf("the value has changed (%v)", err)
 		}
 	})
 }

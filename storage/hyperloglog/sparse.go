@@ -49,7 +49,7 @@ func (s *Sketch) makeDense() error {
 	for i, rank := range r {
 		setDense(out[headerSize:], i, rank)
 	}
-	s.b = out
+	s.b, s.borrowed = out, false
 	return nil
 }
 
@@ -84,6 +84,7 @@ func (s *Sketch) raiseSparse(index int, rank uint8) (changed, done bool, err err
 	if more := len(parts) - size; more > 0 && len(s.b)+more > maxSparse {
 		return false, false, nil
 	}
+	s.own()
 	tail := append([]byte(nil), s.b[at+size:]...)
 	s.b = append(append(s.b[:at], parts...), tail...)
 	if before < 0 {
