@@ -118,7 +118,7 @@ func New(o Options) *Replica {
 	r.indexes.Ranks().MarkSpacing = r.Knobs.MarkSpacing
 	r.prefetchLimit = prefetchLimit(o.CacheBytes)
 	r.collections = &collection.Reader{
-		Store: o.Store, Cache: rowCache{&r.Reader}, Indexes: &r.indexes, Damage: r.damage, Knobs: &r.Knobs,
+		Store: o.Store, Cache: rowCache{&r.Reader}, Runs: r.cache, Indexes: &r.indexes, Damage: r.damage, Knobs: &r.Knobs,
 		Now: func() int64 { return r.now() },
 	}
 	inLane := func(slot uint16, do func() error) error { return r.inLane(slot, func(*lane) error { return do() }) }

@@ -38,6 +38,7 @@ type Key struct {
 type Content struct {
 	Cell      *version.Cell
 	HighWater storage.HighWater
+	Run       *Run // instead of both, under a key that is no row (run.go)
 }
 
 // Cache holds hot cells by row, and nil for rows that are known to be absent. A reader never
@@ -118,6 +119,15 @@ func (c *Cache) IsCurrent(k Key, digest uint64) bool {
 	defer s.mu.Unlock()
 	b := s.findAny(k)
 	return b != nil && s.gate(k.Hash).open == 0 && s.digest(b) == digest
+}
+
+// HasCurrent is IsCurrent for the very head that the cache has returned. A head with the same digest may have other rows.
+func (c *Cache) HasCurrent(k Key, head *version.Cell) bool {
+	s := c.shard(k.Hash)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := s.find(k)
+	return b != nil && s.gate(k.Hash).open == 0 && b.class == objectClass && s.objects[b.at].Cell == head
 }
 
 // Peek tells a prefetch whether a row is cached, and whether its cell is a head. If ok is false,

@@ -5,7 +5,8 @@
 // Most entries are records: a row and its cell's encoding, packed into slabs under an index. Neither
 // has pointers, so the garbage collector does not walk them. A hit copies and decodes the cell, which
 // is faster than following a decoded cell's pointers through memory that the CPU has not cached. Only
-// long values, and collections of more than a few fields, stay decoded, as objects.
+// long values, and collections of more than a few fields, stay decoded, as objects. So do the runs of fields
+// that readers have loaded from large collections (run.go).
 //
 // A reader calls [Cache.Get], and after a miss [Cache.Fill] with what it has read from the store. A
 // lane calls [Cache.BeginWrite] before it changes a row, and [Cache.EndWrite] when the store has the

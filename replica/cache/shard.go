@@ -25,6 +25,7 @@ type shard struct {
 	excluded    *rowkey.SlotSet // see [Cache.Exclude]; nil: no row is
 
 	gates [gatesPerShard]gate
+	walks [walksPerShard]uint32 // see [Cache.NoteWalk]
 
 	_ [cacheLineBytes]byte // keeps neighbours' mutexes off this cache line
 }
@@ -190,9 +191,9 @@ func (s *shard) replace(b *bucket, f flags, k Key, now Content, cost int64) {
 // classify returns the size class of an entry, and how much memory it takes.
 func (s *shard) classify(k Key, c Content) (class uint8, cost int64) {
 	size := offsetRow + len(k.Row) + len(c.Cell.Bytes())
-	if size > maxRecordBytes || c.Cell.IsHead() || c.Cell.IsExcerpt() ||
+	if size > maxRecordBytes || c.Cell.IsHead() || c.Cell.IsExcerpt() || c.Run != nil ||
 		c.Cell.NumFields() > maxRecordFields || c.HighWater.Legacy {
-		return objectClass, objectCost(k.Row, c.Cell)
+		return objectClass, objectCost(k.Row, c.Cell) + int64(c.Run.cost())
 	}
 	class = uint8((size + classBytes - 1) / classBytes)
 	return class, s.slabs[class].recordCost()
@@ -273,7 +274,7 @@ func (s *shard) removeObject(at uint32) (moved uint32) {
 // buckets of an index that is half full, the allocator's rounding.
 const (
 	indexBytes      = 24
-	objectBytes     = 232
+	objectBytes     = 240
 	versionBytes    = 136
 	pairBytes       = 64
 	totalBytes      = 64

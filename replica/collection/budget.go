@@ -1,6 +1,7 @@
 package collection
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/dynaring/dynaring/replica/budget"
@@ -71,6 +72,9 @@ type heldBytes struct {
 	limit, sum int
 	err        error // a budget.Refusal, once a field has not fitted
 }
+
+// room returns for how many of n fields a load may allocate in advance.
+func (h *heldBytes) room(n int) int { return min(n, cmp.Or(h.limit/version.FieldOverhead, n)) }
 
 // add counts a field of the given size, and reports whether the load may go on.
 func (h *heldBytes) add(bytes int) bool {

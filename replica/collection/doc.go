@@ -22,7 +22,8 @@
 //
 // hash.go, list.go, zset.go and stream.go answer the queries of each type, helped by the in-memory
 // [Indexes]: package rank finds an element by its rank, and package secondary caches what is derived
-// from the fields. Package overlay lays uncommitted changes over the stored rows.
+// from the fields. Package overlay lays uncommitted changes over the stored rows. walk.go loads ranges of
+// fields, and caches those that a Reader loads again from the same state.
 //
 // # Writing
 //

@@ -2,10 +2,8 @@ package collection
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 
-	"github.com/dynaring/dynaring/replica/collection/overlay"
 	"github.com/dynaring/dynaring/replica/collection/rank"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -25,19 +23,23 @@ func (l *Loader) loadElements(p *version.Projection) (version.Head, error) {
 		return found, nil
 	}
 	var fields []version.Field
-	walk := budgetOf(p).meter(l.walk)
+	budget := budgetOf(p)
 	for _, s := range wanted {
-		some, err := l.elementsAt(walk, s)
+		some, err := l.elementsAt(budget, s)
 		if err != nil {
 			return version.Head{}, err
 		}
-		fields = append(fields, some...)
+		if fields == nil {
+			fields = some
+		} else {
+			fields = append(fields, some...)
+		}
 	}
 	return l.Head.WithElements(wanted, fields), nil
 }
 
 // elementsAt returns consecutive elements, and teaches the rank index the ranks that it passes.
-func (l *Loader) elementsAt(walk overlay.Walker, s version.Interval) (fields []version.Field, err error) {
+func (l *Loader) elementsAt(budget *loadBudget, s version.Interval) (fields []version.Field, err error) {
 	index, state := &l.Indexes.ranks, l.Stored.Digest()
 	from, to := elementRows(l.Row, l.Head)
 	name, n := RowPrefix(l.Row, l.Head.RowSet()), l.Head.NumElements()
@@ -70,22 +72,27 @@ func (l *Loader) elementsAt(walk overlay.Walker, s version.Interval) (fields []v
 		case known || l.walksFar():
 		case index.Tracks(name):
 			return nil, errIndexBehind
+		case l.memoryOnly:
+			return nil, errNotInMemory
 		default:
 			index.Track(name, state, n)
 		}
 	}
 	var marks []rank.Mark
-	back := skipBack < skip
-	fields, err = l.visibleElements(walk, l.Head, from, to, back, min(skip, skipBack), s.N, func(row []byte, skipped int) {
+	back, skipped, spacing := skipBack < skip, 0, index.ListSpacing(n)
+	wanted := l.elements(from, to, back, min(skip, skipBack), s.N)
+	wanted.passed = func(row []byte) {
+		skipped++
 		at := s.At - skip + skipped - 1
 		if back {
 			at = s.At + s.N + skipBack - skipped
 		}
-		if bookmarks.note(at, row); skipped%l.Knobs.MarkSpacing == 0 {
+		if bookmarks.note(at, row); skipped%spacing == 0 {
 			marks = append(marks, rank.Mark{Position: bytes.Clone(row[len(name):]), Rank: at})
 		}
-	})
-	if back {
+	}
+	if fields, err = l.walkFields(wanted, budget, upTo(s.N)); back {
+		fields = slices.Clone(fields)
 		slices.Reverse(fields)
 		slices.Reverse(marks)
 	}
@@ -111,32 +118,10 @@ func (r *Reader) WarmRanks(k wire.Key, head version.Head, p version.Projection) 
 	}
 }
 
-// visibleElements skips skip visible elements from the start of [from, to), or back from its end,
-// and returns the next n. Unless some rows are invisible, it calls passed with each row that it skips.
-func (l *Loader) visibleElements(walk overlay.Walker, head version.Head, from, to []byte, back bool, skip, n int, passed func(row []byte, skipped int)) (fields []version.Field, err error) {
-	allVisible, skipped := !head.HasInvisibleRows(), 0
-	fields = make([]version.Field, 0, min(n, head.NumElements(), cmp.Or(l.held.limit/version.FieldOverhead, n)))
-	err = walk(from, to, back, func(row, value []byte, damaged error) (bool, error) {
-		if skipped < skip && allVisible {
-			skipped++
-			passed(row, skipped)
-			return true, nil
-		}
-		f, err := DecodeField(row, value, damaged)
-		if err != nil {
-			return false, err
-		}
-		switch _, ok := head.VisibleValue(&f); {
-		case !ok:
-			return true, nil
-		case skipped < skip:
-			skipped++
-			return true, nil
-		}
-		fields = append(fields, f)
-		return l.held.add(len(value)) && len(fields) < n, nil
-	})
-	return fields, cmp.Or(err, l.held.err)
+// elements returns the stretch of n visible elements that come after skip others from the start of [from, to), or back
+// from its end.
+func (l *Loader) elements(from, to []byte, back bool, skip, n int) stretch {
+	return stretch{from: from, to: to, back: back, onlyVisible: l.Head.HasInvisibleRows(), skip: skip, expected: min(n, l.Head.NumElements())}
 }
 
 // elementRows returns the range of rows that holds the visible elements of a list or stream.
@@ -154,7 +139,7 @@ func (l *Loader) FillEnds(n int) (version.Head, error) {
 			continue
 		}
 		from, to := elementRows(l.Row, head)
-		fields, err := l.visibleElements(l.walk, head, from, to, side == 1, 0, n, nil)
+		fields, err := l.walkFields(l.elements(from, to, side == 1, 0, n), nil, upTo(n))
 		if err != nil {
 			return head, err
 		}

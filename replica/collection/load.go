@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 
+	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -31,8 +32,9 @@ type Loader struct {
 	MaxCounted int
 
 	held        heldBytes
-	memoryOnly  bool // fail with errNotInMemory rather than walk rows
-	ignoreIndex bool // walk any distance rather than fail with errIndexBehind
+	runs        *cache.Cache // has the runs of Head, which is committed; nil: walks are not cached
+	memoryOnly  bool         // fail with errNotInMemory rather than walk rows
+	ignoreIndex bool         // walk any distance rather than fail with errIndexBehind
 }
 
 // ErrPartlyCounted means that a count has reached [Loader.MaxCounted]. The rank index keeps what it has
@@ -99,6 +101,19 @@ func (l *Loader) run(how plan, p *version.Projection) (*version.Cell, error) {
 	return head.Cell(), err
 }
 
+// read is run for a command that only reads. All fields stay loaded in the head, because a join would encode them again.
+func (l *Loader) read(how plan, p *version.Projection) (*version.Cell, error) {
+	if how != allRows {
+		return l.run(how, p)
+	}
+	l.held = heldBytes{limit: p.MaxHeld}
+	fields, err := l.allFields()
+	if err != nil {
+		return nil, err
+	}
+	return l.Head.With(fields).Cell(), nil
+}
+
 // loadIntoHead runs a plan that loads only some fields.
 func (l *Loader) loadIntoHead(how plan, p *version.Projection) (version.Head, error) {
 	switch how {
@@ -124,6 +139,7 @@ func (l *Loader) loadIntoHead(how plan, p *version.Projection) (version.Head, er
 
 // Whole returns the whole cell.
 func (l *Loader) Whole() (*version.Cell, error) {
+	l.runs = nil // a join changes the fields
 	fields, err := l.allFields()
 	if err != nil {
 		return nil, err
@@ -153,13 +169,9 @@ func (l *Loader) IntactFields() (fields []version.Field, err error) {
 }
 
 // FieldsIn returns the first limit fields in the rows [from, to). A limit of 0 means all.
-func (l *Loader) FieldsIn(from, to []byte, limit int) (fields []version.Field, err error) {
-	err = l.walk(from, to, false, func(row, value []byte, damaged error) (bool, error) {
-		f, err := DecodeField(row, value, damaged)
-		fields = append(fields, f)
-		return l.held.add(len(value)) && len(fields) != limit, err
-	})
-	return fields, cmp.Or(err, l.held.err)
+func (l *Loader) FieldsIn(from, to []byte, limit int) ([]version.Field, error) {
+	v, _ := l.Head.View(0)
+	return l.walkFields(stretch{from: from, to: to, expected: min(cmp.Or(limit, v.Len()), v.Len())}, nil, upTo(limit))
 }
 
 // LoadFields returns the head with those of the wanted fields that exist. wanted is sorted.
@@ -286,6 +298,8 @@ func (l *Loader) page(kind version.Kind, cursor uint64, count int, read fieldRea
 // walk visits the field rows with the uncommitted changes applied.
 func (l *Loader) walk(from, to []byte, back bool, fn storage.Visit) error {
 	switch c := l.Changes; {
+	case l.memoryOnly:
+		return errNotInMemory
 	case c == nil:
 		return l.Rows.Walk(from, to, back, fn)
 	case c.IsNew():

@@ -156,9 +156,9 @@ func (s *Snapshot) Elements(at int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		l := s.l
 		l.ignoreIndex = !s.isCurrent()
-		first, err := l.elementsAt(l.walk, version.Interval{At: at, N: 1})
+		first, err := l.elementsAt(nil, version.Interval{At: at, N: 1})
 		if errors.Is(err, errIndexBehind) {
-			first, err = s.l.elementsAt(l.walk, version.Interval{At: at, N: 1})
+			first, err = s.l.elementsAt(nil, version.Interval{At: at, N: 1})
 		}
 		if s.recordError(err); err != nil || len(first) == 0 {
 			return

@@ -2,9 +2,9 @@ package collection
 
 import (
 	"bytes"
+	"cmp"
 	"iter"
 
-	"github.com/dynaring/dynaring/replica/collection/overlay"
 	"github.com/dynaring/dynaring/replica/collection/secondary"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -16,9 +16,9 @@ import (
 // dryRun is the [version.Source] of a dry run. It records every field that it returns.
 type dryRun struct {
 	*Loader
-	rows overlay.Walker
-	read []version.Field
-	err  error
+	budget *loadBudget
+	read   []version.Field
+	err    error
 
 	countsLookups bool // see [version.Projection.Defers]
 
@@ -31,7 +31,7 @@ var _ version.IndexSource = (*dryRun)(nil)
 
 // loadByDryRun returns the head with all fields that p's dry run reads.
 func (l *Loader) loadByDryRun(p *version.Projection) (version.Head, error) {
-	d := &dryRun{Loader: l, rows: budgetOf(p).meter(l.walk), countsLookups: p.Defers}
+	d := &dryRun{Loader: l, budget: budgetOf(p), countsLookups: p.Defers}
 	v, ok := l.Head.View(l.Now)
 	if !ok && p.IgnoresExpiry {
 		v, ok = l.Head.View(0)
@@ -86,22 +86,12 @@ func (d *dryRun) Walk(from, to []byte, back bool, fn func(*version.Field) bool) 
 	if d.err != nil {
 		return
 	}
-	visit := func(f *version.Field) bool { return fn(d.recordField(f)) }
-	from, to, done := d.Head.WalkEnds(from, to, back, visit)
+	from, to, done := d.Head.WalkEnds(from, to, back, func(f *version.Field) bool { return fn(d.recordField(f)) })
 	if done || bytes.Compare(from, to) >= 0 {
 		return
 	}
-	if d.memoryOnly {
-		d.err = errNotInMemory
-		return
-	}
-	d.err = d.rows(d.rowAt(from), d.rowAt(to), back, func(row, value []byte, damaged error) (bool, error) {
-		f, err := DecodeField(row, value, damaged)
-		if !d.held.add(len(value)) {
-			return false, d.held.err
-		}
-		return err == nil && visit(&f), err
-	})
+	fields, err := d.walkFields(stretch{from: d.rowAt(from), to: d.rowAt(to), back: back}, d.budget, fn)
+	d.read, d.err = append(d.read, fields...), cmp.Or(d.err, err) // fn may have met an error of its own
 }
 
 // Counts implements [version.IndexSource].
@@ -179,7 +169,7 @@ func (d *dryRun) buildIndex(x version.Index) (*secondary.Snapshot, error) {
 // indexFields adds the visible fields with a prefix to an index.
 func (d *dryRun) indexFields(s *secondary.Snapshot, prefix []byte) error {
 	kind := []byte{byte(d.Head.Kind())}
-	return d.rows(append(d.rowAt(kind), prefix...), append(d.rowAt(kind), version.PrefixEnd(prefix)...), false, func(row, value []byte, damaged error) (bool, error) {
+	return d.budget.meter(d.walk)(append(d.rowAt(kind), prefix...), append(d.rowAt(kind), version.PrefixEnd(prefix)...), false, func(row, value []byte, damaged error) (bool, error) {
 		f, err := DecodeField(row, value, damaged)
 		if err != nil {
 			return false, err

@@ -371,8 +371,8 @@ func (o *order) walkStored(from, to []byte, back bool, fn storage.Visit) error {
 const maxFilledGaps = 4
 
 // fillGap caches the positions of a gap in the rank index. Of a gap that is too large, it splits off
-// the side at which the walk over [from, to) enters. It returns false if it can do neither, or if a
-// position is too long to cache.
+// the side at which the walk over [from, to) enters, or divides all of it if the walk begins inside. It
+// returns false if it does none of these, or if a position is too long to cache.
 func (o *order) fillGap(g *rank.Gap, from, to []byte, back bool) (done bool, err error) {
 	first, last := g.From, g.To
 	if lowest := o.firstStored(); bytes.Compare(first, lowest) < 0 {
@@ -388,8 +388,12 @@ func (o *order) fillGap(g *rank.Gap, from, to []byte, back bool) (done bool, err
 		limit = o.index.MarkSpacing
 	case !back && bytes.Compare(from, first) <= 0:
 		limit = o.index.MarkSpacing + 1
-	default:
+	case o.ForWrite || !o.index.ClaimGap(o.name, g):
 		return false, nil
+	default:
+		rows := storedRanker{index: o.index, name: o.name, state: o.Stored.Digest(), prefix: o.prefix, to: o.orderRowAt(last), walk: o.rows}
+		_, err := rows.countRows(first, g.Before, func(int, []byte) bool { return true })
+		return err == nil, err
 	}
 	var positions [][]byte
 	long := false

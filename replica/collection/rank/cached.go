@@ -114,6 +114,31 @@ func (b *blocks) gap(i int) *Gap {
 	return g
 }
 
+const (
+	// rowsPerMiss is about how many rows a walk passes for the cost of one miss.
+	rowsPerMiss = 32
+	// maxDividedGap bounds the positions that one reader counts in order to divide their gap.
+	maxDividedGap = 1 << 17
+)
+
+// ClaimGap reports whether the caller is to count all positions of a gap that is too large to be cached, so that marks
+// divide it. That pays off once its misses have cost as much, and only while the cache has room. The count of
+// misses then begins anew.
+func (x *Index) ClaimGap(name []byte, g *Gap) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	b := x.collections[string(name)]
+	if b == nil || g.N > maxDividedGap || x.cachedBytes > x.maxCached()/2 {
+		return false
+	}
+	blk := &b.all[b.at(g.From)]
+	if !blk.isMissing() || blk.n <= x.MaxCachedBlock() || blk.idle < blk.n/rowsPerMiss {
+		return false
+	}
+	blk.idle = 0
+	return true
+}
+
 // FillGap caches all positions of a gap, as read in the given state of the collection. It
 // replays the changes since that state.
 func (x *Index) FillGap(name []byte, state uint64, g *Gap, all [][]byte) {
@@ -217,9 +242,11 @@ func (x *Index) split(b *blocks, i int) {
 	}
 }
 
+func (x *Index) maxCached() int { return cmp.Or(x.cacheLimit, maxCachedBytes) }
+
 // evict uncaches blocks, idle ones first, once the cache exceeds its limit.
 func (x *Index) evict() {
-	limit := cmp.Or(x.cacheLimit, maxCachedBytes)
+	limit := x.maxCached()
 	for pass := 0; x.cachedBytes > limit && pass < 2; pass++ {
 		for _, b := range x.collections {
 			for i := range b.all {

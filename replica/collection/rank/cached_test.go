@@ -164,3 +164,30 @@ func TestLongPositionsAreNotCached(t *testing.T) {
 		t.Errorf("%d places, %d bytes held, %d changes logged", b.n, x.cachedBytes, len(b.log))
 	}
 }
+
+// A large gap goes to one reader, once its misses have cost as much as counting it, and only while the cache has room.
+func TestGapIsClaimedAfterManyMisses(t *testing.T) {
+	t.Parallel()
+	claims := func(positions, misses, cachedBytes int) (n int) {
+		x := Index{MarkSpacing: markSpacing}
+		x.Track(heldName, 1, positions)
+		x.cachedBytes = cachedBytes
+		for range misses {
+			if _, gap, _ := x.Next(heldName, 1, nil, nil, nil); x.ClaimGap(heldName, gap) {
+				n++
+			}
+		}
+		return n
+	}
+	const n = 20 * markSpacing
+	for _, c := range []struct{ positions, misses, cached, want int }{
+		{n, n/rowsPerMiss - 1, 0, 0},
+		{n, 2*n/rowsPerMiss - 1, 0, 1},
+		{n, n / rowsPerMiss, maxCachedBytes, 0},
+		{maxDividedGap + 1, maxDividedGap, 0, 0},
+	} {
+		if got := claims(c.positions, c.misses, c.cached); got != c.want {
+			t.Errorf("%+v: %d claims", c, got)
+		}
+	}
+}
