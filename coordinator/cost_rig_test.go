@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/resp/commands/catalog"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
@@ -53,6 +54,13 @@ type meteredCluster struct {
 // meteredCache is the size of each node's cache of cells.
 const meteredCache = 32 << 20
 
+// meteredKnobs make each read of a range pay in full. Otherwise only the ranges of a small key would come from the cache.
+func meteredKnobs() knobs.Knobs {
+	k := knobs.Default()
+	k.NoRuns = true
+	return k
+}
+
 // meteredPeers counts the bytes of requests and replies.
 type meteredPeers struct {
 	direct
@@ -87,7 +95,7 @@ func newSkewedCluster(t *testing.T, ahead map[string]time.Duration) *meteredClus
 		if by, own := ahead[name]; own {
 			clock = hlc.NewClock(func() time.Time { return time.Now().Add(by) })
 		}
-		n.replica = replica.New(replica.Options{Store: store, Clock: clock, CacheBytes: meteredCache})
+		n.replica = replica.New(replica.Options{Store: store, Clock: clock, CacheBytes: meteredCache, Knobs: meteredKnobs()})
 		n.Coordinator = New(Options{Self: name}, n.replica, meteredPeers{direct{r.nodes, name}, &c.sent}, n)
 		r.nodes[name], c.envs[n] = n, r.env(n, table)
 		c.envs[n].MaxValue = func() int { return 64 << 20 }

@@ -51,7 +51,7 @@ type fieldWalk struct {
 // result may be shared, and must not be changed.
 func (l *Loader) walkFields(s stretch, budget *loadBudget, more func(*version.Field) bool) ([]version.Field, error) {
 	w := fieldWalk{Loader: l, stretch: s, budget: budget, more: more, run: cache.Run{State: l.Head.Digest(), Complete: true}}
-	if l.runs == nil {
+	if l.runs == nil || l.Knobs.NoRuns {
 		err := w.readRows()
 		return w.run.Fields, err
 	}

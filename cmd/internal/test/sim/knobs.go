@@ -50,6 +50,7 @@ func drawKnobs(seed uint64) knobs.Knobs {
 	shrink(&k.PendingRows, 2)
 	shrink(&k.LeafLogBytes, 1<<10)
 	shrink(&k.ContextSlack, 2)
+	k.NoRuns = rng.IntN(4) == 0
 	k.SplitBytes = min(k.SplitBytes, k.PagedBytes) // only split collections have pages
 	return k
 }
