@@ -21,7 +21,7 @@ import (
 
 // agreeable are peers that hold what this node holds and answer at once. So a benchmark
 // measures only the coordinator and the local replica.
-type agreeable struct{ same []byte }
+type agreeable struct{ answer *[]byte } // only the benchmark's goroutine reads
 
 func (agreeable) Up(string) bool                   { return true }
 func (agreeable) MayBePaused(string) bool          { return false }
@@ -29,10 +29,15 @@ func (agreeable) IsReconnecting() bool             { return false }
 func (agreeable) ContactEpoch() int64              { return 0 }
 func (agreeable) Presence(string) peer.Presence    { return peer.Running }
 func (agreeable) Speaks(string, peer.Version) bool { return true }
-func (a agreeable) Call(_ string, _ peer.Class, kind uint8, _ []byte, _ time.Time, done func(peer.Reply)) {
+func (a agreeable) Call(_ string, _ peer.Class, kind uint8, body []byte, _ time.Time, done func(peer.Reply)) {
 	switch kind {
 	case peer.KindRead:
-		done(peer.Reply{Body: a.same})
+		request, same := wire.ParseRead(body), wire.Answer{Age: time.Hour}
+		*a.answer = request.BeginAnswer((*a.answer)[:0])
+		for range request.Len() {
+			*a.answer = wire.AppendOrder(wire.AppendAnswer(*a.answer, &same), &same, request.Order)
+		}
+		done(peer.Reply{Body: *a.answer})
 	case peer.KindLeadership:
 		done(peer.Reply{Body: leadership.Answer{OK: true}.Encode()})
 	default:
@@ -49,9 +54,8 @@ func benchNode(b *testing.B, members ...string) *Coordinator {
 		b.Fatal(err)
 	}
 	rep := replica.New(replica.Options{Store: store})
-	same := wire.AppendAnswers(nil, make([]wire.Answer, benchBatch))
 	n := &node{view: route.View{Ring: settledRing(b, 3, members...)}}
-	n.Coordinator = New(Options{Self: "n1"}, rep, agreeable{same}, n)
+	n.Coordinator = New(Options{Self: "n1"}, rep, agreeable{new([]byte)}, n)
 	for _, name := range members {
 		n.SetProcess(name, 1)
 	}
@@ -76,11 +80,16 @@ func BenchmarkRead(b *testing.B) {
 		writes[i] = put(fmt.Sprint("key", i), "value")
 	}
 	c.Write(context.Background(), quorum.Request{}, writes)
-	for _, r := range []int{1, 2} {
-		b.Run(fmt.Sprint("R=", r), func(b *testing.B) {
-			reads := make([]quorum.Read, benchBatch)
+	for _, row := range []struct {
+		name    string
+		keys, r int
+		ordered bool
+	}{{"R=1", benchBatch, 1, false}, {"R=2", benchBatch, 2, false}, {"GET", 1, 2, true}, {"MGET", benchBatch, 2, true}} {
+		b.Run(row.name, func(b *testing.B) {
+			reads := make([]quorum.Read, row.keys)
 			for i := range reads {
-				reads[i] = quorum.Read{Key: key(fmt.Sprint("key", i)), R: r}
+				reads[i] = quorum.Read{Key: key(fmt.Sprint("key", i)), R: row.r, Ordered: row.ordered}
+				reads[i].Projection.Head = true // as for GET
 			}
 			b.ReportAllocs()
 			for b.Loop() {
@@ -91,7 +100,7 @@ func BenchmarkRead(b *testing.B) {
 					b.Fatal(reads[i].Err)
 				}
 			}
-			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/benchBatch, "ns/key")
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*row.keys), "ns/key")
 		})
 	}
 }

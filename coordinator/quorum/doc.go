@@ -33,24 +33,31 @@
 //
 // # The get
 //
-// get.go is the paper's get. A DGET takes these steps, with R = 2:
+// Package get is the paper's get, as a pure state machine, and [Quorums.Read] in get.go drives it. A DGET takes these steps, with R = 2:
 //
-//  1. lookUpReads finds the key's owners.
-//  2. pollGroups reads this node's replica, and sends the cell's digest to another owner. That answers with its own
-//     cell only if the two differ.
-//  3. resolve decides whether the merge of the cells is the answer, or the read is redirected, or fails.
-//  4. Read repair sends the merge to the owners that lack a part of it, as a rule in the background.
+//  1. admitReads finds the key's owners.
+//  2. readLocal reads this node's replica.
+//  3. askReplicas sends the cell's digest to the owner that the get chooses. That answers with its own cell only if the two differ.
+//  4. mergeAnswers takes the get's reply: the merge of the cells, a redirect, or an error.
+//  5. Read repair sends the merge to the owners that lack a part of it, as a rule in the background.
+//
+// The read before a write takes the same steps (put_read_first.go). So does a Redis read, with some around them:
+//
+//	leader_read.go           [Leader.Read]: a read whose answer is a state that the slot's leader has had
+//	leader_barrier.go        what the leader waits for first; leader_renewal_order.go adds the writes that may renew an expired key
+//	leader_snapshot.go       the leader's read of its replica, of several keys at one moment
+//	leader_follower.go       the read of another owner, for which the leader has to vouch
 //
 // # Files
 //
 // A file's prefix is its subject. The decisions are pure, with golden files in testdata, and drivers do the I/O.
 // Package tally counts the votes of every request.
 //
-//	get_poll.go              which nodes answer a read; get_driver.go, get_local.go and get_ask.go ask them
-//	get_resolve.go           what becomes of each key of a read
+//	get_driver.go            groups the keys of a read, and runs a get for each group
+//	get_local.go             the local replica's answer; get_ask.go gets those of the other nodes
+//	get_reply.go             what becomes of each key of a read
 //	get_node.go              reading one node, without a quorum
 //	get_large.go             reads of cells that are too large to be sent
-//	get_reroute.go           reading again when a read meets a change of owners
 //	get_repair.go            read repair; get_monotonic.go completes it for WATCH
 //
 //	put_admission.go         backpressure from all owners
@@ -63,9 +70,6 @@
 //
 //	leader_lease.go          the lease that mostly saves the read before a write; leader_verify.go makes that safe without a clock
 //	leader_fence.go          which quorums the slot's next leader is sure to meet
-//	leader_read.go           [Leader.Read]: a read whose quorum includes the slot's leader
-//	leader_renewal_order.go  has it wait for a write that may renew an expired key
-//	leader_snapshot.go       the single-slot snapshot: reading several keys of a slot at one moment
 //	leader_final_expiry.go   whether expired data can go at once
 //
 //	strict.go                strict keys: a majority of the owners, and their votes

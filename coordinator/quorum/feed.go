@@ -1,10 +1,8 @@
 package quorum
 
 import (
-	"math/bits"
 	"slices"
 
-	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -44,13 +42,15 @@ func (q *Quorums) IsNeededToAnnounce(slot uint16) bool {
 
 // reportSloppyRead tells the feed if a group has met its quorum with fewer owners than
 // reportWeakRead has assumed, or without the local replica.
-func (d *readDriver) reportSloppyRead(g *readGroup) {
-	owners := g.tally.Succeeded & g.owners
-	answers := bits.OnesCount64(owners)
-	if answers >= g.tally.Need && owners&tally.Bit(0) != 0 || d.q.opts.Feed == nil || len(g.items) == 0 {
+func (d *reader) reportSloppyRead(g *readGroup) {
+	if d.q.opts.Feed == nil || !g.IsMet() {
 		return
 	}
-	if changefeed.IsWeak(answers, d.ring.Lookup(d.items[g.items[0]].key.Slot).Width) {
+	answers, hasOwn := 0, false
+	for owner := range g.AnsweredOwners {
+		answers, hasOwn = answers+1, hasOwn || owner == g.Self
+	}
+	if (answers < g.R || !hasOwn) && changefeed.IsWeak(answers, g.List.Width) {
 		d.q.opts.Feed.SloppyRead()
 	}
 }

@@ -6,275 +6,274 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/leadership"
-	"github.com/dynaring/dynaring/coordinator/quorum/tally"
+	"github.com/dynaring/dynaring/coordinator/quorum/get"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file divides the keys of a read into groups, and polls the replicas of each group.
+// This file drives package get: it gives each group of keys a get, and runs these until they are done.
 
-// readDriver reads one batch of keys. Only the caller uses it, except for the Driver's inbox.
-type readDriver struct {
+// reader reads one batch of keys. Only the caller uses it, except for the Driver's inbox.
+type reader struct {
 	route.Driver
-	q           *Quorums
-	leader      *Leader // of ordered reads
-	ring        *ring.Ring
-	origin      string           // of a forwarded read; "": none
-	began       time.Time        // no cell that it reads is older than this
-	readHereAt  time.Time        // when it has last read from the local replica
-	rerouteBy   time.Time        // until when refused groups are read again (get_reroute.go)
-	beforeWrite bool             // it reads for a write, so a fallback coordinator's own replica is brought up to date too
-	epoch       leadership.Epoch // if it is not 0, the write is an update, so fallbacks count only as in leader_fence.go
-	bypass      bool             // as in [Request]
-	isLed       bool             // likewise; fallbacks then count only as for an update
-	onlyQuorum  bool             // no group seeks hints
-	items       []readItem
-	groups      []readGroup
-	first       int         // the groups before this one are resolved, or rerouted
-	calls       []*readCall // the requests so far; those beyond its length are kept for reuse
-	open        int         // groups without an outcome
-	loaded      int         // bytes read from the local replica, counted against ReadBudget
-	fetched     int         // bytes of whole cells from peers; counted apart, so that a batch can always fetch one
-	buf         []byte      // a request; encoded says which one
-	encoded     encoded
-	asks        []wire.Query
-	answers     []wire.Answer
+	q *Quorums
+	readOptions
 
-	hasSnapshots, hasMonotonic bool // some item has inSnapshot, or monotonic
-
+	window         *route.Window // that has admitted the batch, at cost
+	cost           int
+	view           route.View
+	began          time.Time // no cell that it reads is older than this
+	askedAt        time.Time // when it has last begun to ask other nodes
+	items          []readItem
+	groups         []*readGroup // those beyond the length are kept for reuse, and so are such calls
+	calls          []*readCall
+	own            []Read // of the items, if the caller has none
+	loaded         int    // bytes read from the local replica, counted against ReadBudget
+	fetched        int    // bytes of whole cells from peers; counted apart, so that a batch can always fetch one
+	buf            []byte // a request; encoded says which one
+	encoded        encoded
+	queries        []wire.Query
+	answers        []wire.Answer
 	awaitedRepairs []repair // of other owners, for monotonic reads
 }
 
-// readItem is one key.
-type readItem struct {
-	key        wire.Key
-	projection version.Projection // the fields that are read
-	tag        int                // the caller's index
-	need       int                // R
-	local      *version.Cell      // what this node's replica holds, if it votes
-	withHints  *version.Cell      // local merged with this node's hints, if this node is not an owner
-	cell       *version.Cell      // the answer
-	behind     bool               // the local replica lacks a part of the answer, and has to be repaired
-	missing    version.Mergeable  // what repairs it
-	differsAt  string             // another owner that has sent a cell; "": none
-	diverged   bool               // this replica and another each lack many of the other's writes
-	postponed  bool               // local is a head, whose fields are loaded once the quorum is met
-	mayDefer   bool
-	monotonic  bool
-	inSnapshot bool
-	err        error
-
-	ordered    bool
-	leader     string        // as in [Read]
-	leadersAge time.Duration // as that node has answered
-	leadersNow int64         // likewise
-	localAge   time.Duration // of aged, when the local replica was read; 0: it was not
-	aged       *version.Cell // local, as it was then
-
-	strict     bool // only owners vote
-	optimistic bool // see OptimisticRead
-	asFallback bool // this node runs the command in place of owners that its origin cannot reach
+// readOptions say on whose behalf a reader works.
+type readOptions struct {
+	origin      string           // of a forwarded read; "": none
+	beforeWrite bool             // only heads are compared, and a fallback coordinator's own replica is brought up to date too
+	onlyQuorum  bool             // no get seeks hints
+	needsOwners bool             // fallbacks count only as in leader_fence.go
+	epoch       leadership.Epoch // of the update that the read is for; 0: none
 }
 
-// readGroup is those keys of a batch that share a request: they have the same owners and R, and
-// the same fallbacks if these have to answer. A group fits into one frame.
+// readItem is one key. Once it has an Err, the later steps pass it by.
+type readItem struct {
+	*Read
+	list    *ring.Preference
+	isOwner bool // this node is
+
+	// What the get has to hear.
+	need        int        // R
+	needsNoPeer bool       // the local replica is enough, if it can be read
+	isStrict    bool       // only owners vote
+	optimistic  bool       // see OptimisticRead
+	asFallback  bool       // this node runs the command in place of owners that its origin cannot reach
+	order       wire.Order // what [Read.Leader] is asked beyond the cell
+
+	// The local replica's answer.
+	local     *version.Cell
+	hasLocal  bool
+	localErr  error
+	postponed bool // local is a head, whose fields are loaded once the quorum is met
+	isLater   bool // the item has got a later state of the key than the nodes have compared
+
+	// The other nodes' answers.
+	group    *readGroup // nil: none is asked
+	at       int        // the key's number there
+	diverged bool       // this replica and another each lack many of the other's writes
+	behind   bool       // the local replica lacks missing, which source has
+	missing  version.Mergeable
+	source   string
+
+	aged  cellAge // of an ordered read
+	state int     // of a read before a write: the key's place in the batch
+}
+
+// readGroup is those keys of a batch that share a get: they have the same owners and R, and
+// the same fallbacks if these have to answer. Its request fits into one frame.
 type readGroup struct {
-	poll
-	set          int
-	size         int    // of its request, approximately
-	tooFewOwners bool   // fewer owners than needed could be reached from the start
-	notOwner     bool   // a node has answered that it does not own the slots
-	asksAll      bool   // a node is far ahead, but cannot run a command instead: another owner may
-	rerouted     bool   // so the items are read again, in other groups
-	stamp        uint64 // from before the local replica was read: see rereadSnapshots
-	items        []int32
-	answers      []*readCall
+	get.Get
+	items    []*readItem
+	size     int   // of its request, approximately
+	localErr error // of all its items
+	order    wire.Order
+	isClosed bool // further answers are dropped
 }
 
 func (q *Quorums) newReader() any {
-	d := &readDriver{q: q}
+	d := &reader{q: q}
 	d.Init(d, &q.readers)
-	d.Reset()
 	return d
 }
 
-// Reset drops all references to the batch, and keeps the driver's memory.
-func (d *readDriver) Reset() {
-	for i := range d.groups {
-		g := &d.groups[i]
-		clear(g.answers)
-		clear(g.targets)
-		g.answers, g.items, g.poll = g.answers[:0], g.items[:0], poll{targets: g.targets[:0]}
-		g.notOwner, g.rerouted, g.asksAll = false, false, false
+// Reset drops all references to the batch, and keeps the reader's memory.
+func (d *reader) Reset() {
+	for _, g := range d.groups {
+		g.items, g.order, g.isClosed = emptied(g.items), 0, false
 	}
 	for _, c := range d.calls {
-		clear(c.got)
-		c.got, c.Body, c.Err = c.got[:0], route.KeepSmall(c.Body), nil
+		c.got, c.Body, c.Err = emptied(c.got), route.KeepSmall(c.Body), nil
 	}
-	d.hasSnapshots, d.hasMonotonic, d.onlyQuorum, d.isLed, d.epoch = false, false, false, false, 0
-	clear(d.items)
-	clear(d.asks)
-	clear(d.answers)
-	d.items, d.groups, d.calls = d.items[:0], d.groups[:0], d.calls[:0]
-	d.asks, d.answers, d.buf = d.asks[:0], d.answers[:0], route.KeepSmall(d.buf)
-	d.ring, d.origin, d.first, d.open, d.loaded, d.fetched, d.encoded, d.beforeWrite = nil, "", 0, 0, 0, 0, encoded{group: -1}, false
+	d.items, d.own, d.queries, d.answers = emptied(d.items), emptied(d.own), emptied(d.queries), emptied(d.answers)
+	d.groups, d.calls, d.buf = d.groups[:0], d.calls[:0], route.KeepSmall(d.buf)
+	d.readOptions, d.view, d.askedAt, d.loaded, d.fetched, d.encoded = readOptions{}, route.View{}, time.Time{}, 0, 0, encoded{}
 }
 
-// addItem adds a key to the batch, before run.
-func (d *readDriver) addItem(v *route.View, p *ring.Preference, it readItem) {
-	d.ring, d.items = v.Ring, append(d.items, it)
-	if d.beforeWrite { // only a fallback coordinator writes without being an owner
-		d.items[len(d.items)-1].asFallback = !slices.Contains(p.Owners, d.q.router.Self())
-	}
-	d.addToGroup(v, p, int32(len(d.items)-1))
+func emptied[T any](s []T) []T {
+	clear(s)
+	return s[:0]
 }
 
-// addToGroup puts the n-th item into a group that has not been polled yet.
-func (d *readDriver) addToGroup(v *route.View, p *ring.Preference, n int32) {
-	need, size := d.items[n].need, askBytes+len(d.items[n].key.Key)
-	seeksHints, leader := d.mayMissHints(v, p, &d.items[n]), d.items[n].leader
-	for i := d.first; i < len(d.groups); i++ {
-		g := &d.groups[i]
-		if g.set == p.Set && g.tally.Need == need && g.seeksHints == seeksHints && g.size+size <= route.SoftFrameBytes &&
-			(!g.tooFewOwners || slices.Equal(g.fallbacks, p.Fallbacks())) && (leader == "" || g.leader == "" || g.leader == leader) {
-			if leader != "" && g.leader == "" { // its keys so far may ask any owner
-				g.poll = d.q.newPoll(v, p, need, d.origin, leader, g.targets[:0])
-				g.seeksHints = seeksHints
-			}
-			g.items = append(g.items, n)
-			g.size += size
+// addItem adds a key to the batch. The result is valid until the next call.
+func (d *reader) addItem(r *Read, p *ring.Preference) *readItem {
+	d.items = route.Grow(d.items)
+	it := &d.items[len(d.items)-1]
+	it.Read, it.list, it.isOwner = r, p, slices.Contains(p.Owners, d.q.router.Self())
+	it.asFallback = r.AsFallback && !it.isOwner
+	return it
+}
+
+// askReplicas returns when each key has the answers that it needs or can get, or the time is over.
+func (d *reader) askReplicas(ctx context.Context) {
+	rerouteBy := route.Earlier(d.began.Add(route.RingPatience), d.Last.Add(-d.q.router.Timeout()))
+	for groups := d.groupItems(rerouteBy); len(groups) > 0; groups = d.groupItems(rerouteBy) {
+		d.runGets(ctx, groups)
+		again := d.closeGroups(groups)
+		if len(again) == 0 {
 			return
 		}
-	}
-	d.q.router.AwaitOwners(p, need)
-	d.groups = route.Grow(d.groups)
-	g := &d.groups[len(d.groups)-1]
-	g.set, g.size, g.poll = p.Set, size, d.q.newPoll(v, p, need, d.origin, leader, g.targets)
-	g.tooFewOwners, g.seeksHints = g.tally.Outcome() == tally.Missed, seeksHints
-	g.items = append(g.items, n)
-}
-
-// newPoll returns a poll of the owners that can be reached, directly or through origin. It
-// reuses the memory of targets.
-func (q *Quorums) newPoll(v *route.View, p *ring.Preference, need int, origin, leader string, targets []string) poll {
-	here, others := slices.Contains(p.Owners, q.router.Self()), q.router.RankedOwners(v.Ring, p)
-	if !here {
-		origin = "" // a fallback coordinator's origin reaches no owner either
-	}
-	targets = q.router.AppendReachable(targets, v, others)
-	if leader != "" {
-		targets = slices.Insert(slices.DeleteFunc(targets, func(node string) bool { return node == leader }), leaderPos-1, leader)
-	}
-	direct := (tally.Bit(len(targets)) - 1) << 1
-	targets = q.router.AppendRelayed(targets, origin, others)
-	owners := (tally.Bit(len(targets)) - 1) << 1
-	relayed := owners &^ direct
-	if here {
-		owners |= tally.Bit(0)
-	}
-	t := tally.New(need, owners)
-	t.Groups = tally.JointGroups(p, need, q.router.Self(), targets)
-	if leader != "" {
-		t.Required = tally.Bit(leaderPos)
-	}
-	return poll{self: q.router.Self(), leader: leader, origin: origin, tally: t, owners: owners, relayed: relayed, targets: targets, fallbacks: p.Fallbacks()}
-}
-
-// askBytes is the size of a wire.Query without its key.
-const askBytes = 20
-
-// run reads all items, and returns when each has its outcome or the time is over.
-func (d *readDriver) run(ctx context.Context, within route.Limits) {
-	now := time.Now()
-	d.began, d.Limits = now, within
-	d.rerouteBy = route.Earlier(now.Add(route.RingPatience), d.Last.Add(-d.q.router.Timeout()))
-	if len(d.items) > 1 && !d.beforeWrite && d.q.replica.ReadsAreSlow() { // a write has prefetched its keys
-		d.q.replica.Prefetch(d.localKeys)
-	}
-	d.readLarge()
-	for d.pollGroups(ctx, now); d.reroute(ctx); {
-		d.pollGroups(ctx, time.Now())
+		if !d.q.router.AwaitReroute(ctx, &route.NoQuorumError{NotOwner: true}, d.view.Ring, d.began) {
+			rerouteBy = time.Time{} // only the last try is sloppy
+		}
+		d.reroute(again)
 	}
 }
 
-// pollGroups asks the replicas of the groups from d.first on, and resolves these groups. The poll
-// counts as begun at began.
-func (d *readDriver) pollGroups(ctx context.Context, began time.Time) {
-	now := began
-	d.open = len(d.groups) - d.first
-	for g := d.first; g < len(d.groups); g++ { // readLocal may append some
-		if d.readLocal(g); len(d.groups[g].items) == 0 { // all are deferred
-			d.groups[g].result = tally.Met
-			d.open--
+// groupItems returns new groups with the items that have to be asked for.
+func (d *reader) groupItems(rerouteBy time.Time) []*readGroup {
+	from := len(d.groups)
+	for n := range d.items {
+		it := &d.items[n]
+		if it.Err != nil || it.group != nil || it.needsNoPeer && it.hasLocal {
 			continue
 		}
-		now = time.Now()
-		if timeout := d.q.router.Timeout(); now.Sub(began) > timeout/4 { // this node is busy
-			d.Deadline = d.AtLeast(timeout, now)
+		size, seeksHints := queryBytes+len(it.Key.Key), d.mayMissHints(it)
+		at := slices.IndexFunc(d.groups[from:], func(g *readGroup) bool {
+			return g.SeeksHints == seeksHints && g.size+size <= route.SoftFrameBytes && g.suits(it)
+		})
+		if at < 0 {
+			at = len(d.groups) - from
+			d.addGroup(it, seeksHints, rerouteBy)
 		}
-		if group := &d.groups[g]; group.tooFewOwners {
-			d.startSloppy(group)
-		} else if group.seeksHints && !group.selfIsOwner() {
-			d.readLocalHints(group)
+		g := d.groups[from+at]
+		if it.Leader != "" && g.First == "" { // its keys so far may ask any owner
+			g.First = it.Leader
+			g.Init(g.Plan, d.q.router)
 		}
-		d.advance(g, now)
+		it.group, it.at = g, len(g.items)
+		g.items, g.size, g.order = append(g.items, it), g.size+size, g.order|it.order
 	}
+	return d.groups[from:]
+}
+
+// queryBytes is the size of a wire.Query without its key.
+const queryBytes = 20
+
+// suits reports whether the group's get asks the nodes that an item has to hear.
+func (g *readGroup) suits(it *readItem) bool {
+	return g.List.Set == it.list.Set && g.R == it.need && (g.localErr == nil) == (it.localErr == nil) &&
+		(it.Leader == "" || g.First == "" || g.First == it.Leader) && (!g.LacksOwners() || slices.Equal(g.Fallbacks, it.list.Fallbacks()))
+}
+
+// addGroup appends an empty group that suits an item.
+func (d *reader) addGroup(it *readItem, seeksHints bool, rerouteBy time.Time) {
+	d.q.router.AwaitOwners(it.list, it.need)
+	if d.groups = route.Grow(d.groups); d.groups[len(d.groups)-1] == nil {
+		d.groups[len(d.groups)-1] = new(readGroup)
+	}
+	g := d.groups[len(d.groups)-1]
+	plan := d.q.planGet(&d.view, it.list, it.need, d.origin, g.Owners[:0])
+	plan.First, plan.SeeksHints, plan.RerouteBy = it.Leader, seeksHints, rerouteBy
+	g.Init(plan, d.q.router)
+	g.size, g.localErr = 0, it.localErr
+}
+
+// planGet returns the plan of a get that asks the owners which can be reached, directly or through origin. It appends them to owners.
+func (q *Quorums) planGet(v *route.View, p *ring.Preference, need int, origin string, owners []string) get.Plan {
+	plan := get.Plan{R: need, List: p, Self: q.router.Self(), IsOwner: slices.Contains(p.Owners, q.router.Self()), Fallbacks: p.Fallbacks()}
+	if plan.IsOwner { // a fallback coordinator's origin reaches no owner either
+		plan.Origin = origin
+	}
+	others := q.router.RankedOwners(v.Ring, p)
+	owners = q.router.AppendReachable(owners, v, others)
+	plan.Direct, plan.Owners = len(owners), q.router.AppendRelayed(owners, plan.Origin, others)
+	return plan
+}
+
+// runGets runs the gets of some groups until all are done, or the time is over.
+func (d *reader) runGets(ctx context.Context, groups []*readGroup) {
+	began := time.Now()
+	if timeout := d.q.router.Timeout(); began.Sub(d.began) > timeout/4 { // this node is busy
+		d.Deadline = d.AtLeast(timeout, began)
+	}
+	d.askedAt = began
+	for _, g := range groups {
+		d.requireLastOwners(g)
+		own := &get.Answer{Err: g.localErr}
+		if !g.IsOwner {
+			own = d.readLocalHints(g)
+		}
+		d.sendRequests(g, g.Start(own, began), began)
+	}
+	isOpen := func(g *readGroup) bool { return !g.IsDone() }
 	for {
 		d.collectAnswers(ctx)
-		now = time.Now()
-		if d.open == 0 || !now.Before(d.Last) || ctx.Err() != nil {
-			break
+		now := time.Now()
+		if !slices.ContainsFunc(groups, isOpen) || !now.Before(d.Last) || ctx.Err() != nil {
+			d.q.Counters.ReadWaits.Add(now.Sub(began), 1)
+			return
 		}
-		next := d.Last // silent nodes are given up by then
-		for g := d.first; g < len(d.groups); g++ {
-			next = d.hedge(g, began, now, next)
+		half, next := began.Add(d.Deadline.Sub(began)/2), d.Last // silent nodes are given up by then
+		for _, g := range groups {
+			var asks []get.Ask
+			if asks, next = g.Tick(now, half, next); len(asks) > 0 && asks[0].IsOwner {
+				d.q.Counters.Hedges.Add(1)
+			}
+			d.sendRequests(g, asks, now)
 		}
-		if d.open > 0 {
+		if slices.ContainsFunc(groups, isOpen) {
 			d.Sleep(ctx, next)
 		}
 	}
-	d.q.Counters.ReadWaits.Add(now.Sub(began), 1)
-	for g := d.first; g < len(d.groups); g++ {
-		switch group := &d.groups[g]; {
-		case len(group.items) == 0 || group.rerouted:
-		case (d.epoch != 0 || d.isLed) && !d.q.mayReplace(d.replacedOwners(group)):
-			d.retryWithOwners(group)
+}
+
+// closeGroups returns the items that are to be read again: their gets have met a change of owners, or fallbacks must
+// not count yet. By the next try, a prober may relay the requests.
+func (d *reader) closeGroups(groups []*readGroup) (again []*readItem) {
+	for _, g := range groups {
+		g.isClosed = true
+		isVoid := d.needsOwners && !d.q.mayReplace(g.ReplacedOwners())
+		switch {
+		case g.NeedsReroute(), isVoid && time.Now().Before(g.RerouteBy):
+			again = append(again, g.items...)
+			g.items = emptied(g.items)
+		case isVoid:
+			for _, it := range g.items {
+				it.Err = route.ErrBusy
+			}
 		default:
-			d.resolveGroup(group)
+			d.reportSloppyRead(g)
 		}
 	}
+	return again
 }
 
-// advance asks the nodes that a group is short of, and counts the group as done once it has its
-// result.
-func (d *readDriver) advance(g int, now time.Time) {
-	group := &d.groups[g]
-	if group.result != tally.Pending {
-		return
+// reroute begins the reads of some items anew, under the current ring.
+func (d *reader) reroute(items []*readItem) {
+	d.view, d.Deadline = d.q.router.View(), d.AtLeast(d.q.router.Timeout(), time.Now())
+	for _, it := range items {
+		it.list = d.view.Ring.Lookup(it.Key.Slot)
+		it.isOwner = slices.Contains(it.list.Owners, d.q.router.Self())
+		it.group, it.Err, it.needsNoPeer, it.isLater = nil, nil, false, true
+		it.local, it.hasLocal, it.localErr, it.postponed = nil, false, nil, false
+		switch {
+		case d.beforeWrite && !it.isOwner && !it.asFallback:
+			it.Err = route.ErrNotOwner // the write has to run elsewhere
+		case it.Leader != "":
+			it.Err = d.q.redirectTo(it.Leader)
+		}
 	}
-	if d.awaitsReroute(group, now) {
-		group.result, group.rerouted = tally.Missed, true
-	}
-	group.advance(d.conclusive(group), now, d.q.router)
-	d.sendRequests(g, now)
-	if group.result != tally.Pending {
-		d.open--
-	}
-}
-
-// hedge asks further nodes if a group's answers are late. It returns when to call it again, at
-// the latest at next.
-func (d *readDriver) hedge(g int, began, now, next time.Time) time.Time {
-	if d.awaitLeader(g, now) {
-		return route.Earlier(next, now.Add(route.PollInterval))
-	}
-	group := &d.groups[g]
-	wide := group.sloppy
-	next = group.hedge(now, began.Add(d.Deadline.Sub(began)/2), next, d.q.router)
-	if d.sendRequests(g, now) && group.sloppy == wide {
-		d.q.Counters.Hedges.Add(1)
-	}
-	return next
+	d.readLocal()
 }

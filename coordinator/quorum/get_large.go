@@ -28,17 +28,17 @@ func isWithheld(a *wire.Answer) bool { return a.IsAhead() || a.Status == wire.Di
 
 // resolveWithheld replaces the withheld cells among a call's answers. An answer that is still IsAhead
 // redirects the command.
-func (d *readDriver) resolveWithheld(ctx context.Context, g *readGroup, c *readCall) error {
+func (d *reader) resolveWithheld(ctx context.Context, c *readCall) error {
 	var queries []wire.Query
 	var places []int // of their answers
 	for i, at := range c.asked {
-		switch it, a := &d.items[g.items[at]], &d.answers[i]; {
-		case !isWithheld(a) || it.err == ErrDeferred:
-		case !c.owner || it.asFallback && it.optimistic:
-			*a = d.askForFields(g, it)
+		switch it, a := c.group.items[at], &d.answers[i]; {
+		case !isWithheld(a) || it.Err == ErrDeferred:
+		case !c.ask.IsOwner || it.asFallback && it.optimistic:
+			*a = d.askForFields(c, it)
 		case a.IsAhead() && it.local.IsHead() && d.canRunAt(c): // the peer has compared the clocks
 		default:
-			queries, places = append(queries, wire.Query{Key: it.key, Digest: it.local.Digest()}), append(places, i)
+			queries, places = append(queries, wire.Query{Key: it.Key, Digest: it.local.Digest()}), append(places, i)
 		}
 	}
 	if len(queries) == 0 {
@@ -47,13 +47,13 @@ func (d *readDriver) resolveWithheld(ctx context.Context, g *readGroup, c *readC
 	heads, err := d.askAndWait(c, queries, true)
 	for n := 0; err == nil && n < len(heads); n++ {
 		i := places[n]
-		d.answers[i], err = d.compareHeads(ctx, g, c, &d.items[g.items[c.asked[i]]], &heads[n])
+		d.answers[i], err = d.compareHeads(ctx, c, c.group.items[c.asked[i]], &heads[n])
 	}
 	return err
 }
 
 // compareHeads returns the answer that stands for a withheld cell. head has that cell without values.
-func (d *readDriver) compareHeads(ctx context.Context, g *readGroup, c *readCall, it *readItem, head *wire.Answer) (wire.Answer, error) {
+func (d *reader) compareHeads(ctx context.Context, c *readCall, it *readItem, head *wire.Answer) (wire.Answer, error) {
 	switch theirs := head.Cell; {
 	case theirs == nil:
 		return *head, nil
@@ -61,46 +61,25 @@ func (d *readDriver) compareHeads(ctx context.Context, g *readGroup, c *readCall
 		return wire.Answer{Status: wire.Absent}, nil // so the peer gets a read repair
 	case theirs.IsCollection() && d.canRunAt(c) && d.q.canCatchUp(it, theirs):
 		return wire.Answer{Status: wire.Delta}, nil
-	case !g.selfIsOwner() || it.local.IsHead() || theirs.IsCollection() && (len(it.projection.Names) > 0 || it.optimistic):
-		return d.askForFields(g, it), nil
-	case it.mayDefer && d.fetched > d.q.replica.Knobs.ReadBudget:
+	case !it.isOwner || it.local.IsHead() || theirs.IsCollection() && (len(it.Projection.Names) > 0 || it.optimistic):
+		return d.askForFields(c, it), nil
+	case it.MayDefer && d.fetched > d.q.replica.Knobs.ReadBudget:
 		return wire.Answer{Status: wire.Deferred}, nil
 	}
-	cell, err := d.fetchOnce(ctx, c, it.key, head.Cell)
+	cell, err := d.fetchOnce(ctx, c, it.Key, head.Cell)
 	if cell == nil {
 		return wire.Answer{Status: wire.Absent}, err
 	}
-	if !head.Cell.Covers(cell) { // it may be another replica's, with a write that the leader holds: only the leader can answer
-		it.leadersAge = 0
-	}
+	it.isLater = it.isLater || !head.Cell.Covers(cell) // it has been written since the peer has sent its head
 	d.fetched += footprint(cell)
 	return wire.Answer{Status: wire.Found, Cell: cell}, err
 }
 
-// redirectSlots redirects all reads of a slot if one of them is. So they keep their order, and a snapshot stays whole.
-func (d *readDriver) redirectSlots() {
-	var behind map[uint16]error
-	for n := range d.items {
-		it := &d.items[n]
-		if _, ok := it.err.(*route.RedirectError); ok && (it.inSnapshot || it.ordered) {
-			if behind == nil {
-				behind = map[uint16]error{}
-			}
-			behind[it.key.Slot] = it.err
-		}
-	}
-	for n := 0; behind != nil && n < len(d.items); n++ {
-		if it := &d.items[n]; (it.inSnapshot || it.ordered) && it.err != ErrDeferred && behind[it.key.Slot] != nil {
-			it.err = behind[it.key.Slot]
-		}
-	}
-}
-
 // canRunAt reports whether the owner that a call has asked can run a command. If only the origin reaches
 // that owner, the origin redirects the command.
-func (d *readDriver) canRunAt(c *readCall) bool {
+func (d *reader) canRunAt(c *readCall) bool {
 	health := d.q.router.Status(c.Node).Health()
-	return health > route.Degraded || c.relayed && health == route.Unreachable
+	return health > route.Degraded || c.ask.IsRelayed && health == route.Unreachable
 }
 
 // canCatchUp reports whether a peer that has theirs can get what it lacks of an item from this node in
@@ -109,19 +88,19 @@ func (q *Quorums) canCatchUp(it *readItem, theirs *version.Cell) bool {
 	if !it.local.IsHead() || it.local.Size() < q.replica.Knobs.PagedBytes || theirs.Covers(it.local) {
 		return true
 	}
-	_, _, ok := q.replica.MissingWrites(it.key, theirs.Observed())
+	_, _, ok := q.replica.MissingWrites(it.Key, theirs.Observed())
 	return ok
 }
 
 // askForFields has a peer that cannot run an item's command asked again, for what the command needs. If
 // the peer cannot send that, the other owners are asked too: one of them may run the command.
-func (d *readDriver) askForFields(g *readGroup, it *readItem) wire.Answer {
-	it.diverged, d.encoded.group = true, -1
+func (d *reader) askForFields(c *readCall, it *readItem) wire.Answer {
+	it.diverged, d.encoded = true, encoded{}
 	if it.optimistic { // its operation fails, whatever the others answer
 		return wire.Answer{Status: wire.Same}
 	}
 	if !it.canAskForFields() {
-		g.asksAll = true
+		c.isIncomplete = true
 		return wire.Answer{Status: wire.Same}
 	}
 	return wire.Answer{Status: statusAskAgain}
@@ -134,12 +113,12 @@ const statusAskAgain = wire.Diverged + 1
 // canAskForFields reports whether a peer can send what the command needs of a collection: the fields
 // that it names, or all of them. These would not help a command on a part of a large local collection.
 func (it *readItem) canAskForFields() bool {
-	return len(it.projection.Names) > 0 || it.projection.IsWhole() || !it.local.IsHead()
+	return len(it.Projection.Names) > 0 || it.Projection.IsWhole() || !it.local.IsHead()
 }
 
-// fetchOnce returns a whole cell that has every write of head. Concurrent reads of a key share one
-// fetch, which ends when the local replica has merged the cell.
-func (d *readDriver) fetchOnce(ctx context.Context, c *readCall, key wire.Key, head *version.Cell) (*version.Cell, error) {
+// fetchOnce returns the whole cell of a peer that has sent its head. Concurrent reads that have been sent the same head
+// share one fetch, which ends when the local replica has merged the cell.
+func (d *reader) fetchOnce(ctx context.Context, c *readCall, key wire.Key, head *version.Cell) (*version.Cell, error) {
 	for {
 		own := false
 		got, err, _ := d.q.fetches.Do(fmt.Sprintf("%d %s", key.DB, key.Key), func() (any, error) {
@@ -147,7 +126,7 @@ func (d *readDriver) fetchOnce(ctx context.Context, c *readCall, key wire.Key, h
 			return d.fetchCell(ctx, c, key, head)
 		})
 		switch cell := got.(*version.Cell); {
-		case own, err == nil && cell.Covers(head):
+		case own, err == nil && cell.Digest() == head.Digest():
 			return cell, err
 		case !time.Now().Before(d.Last):
 			return nil, errors.Join(err, peer.ErrTimeout)
@@ -156,9 +135,11 @@ func (d *readDriver) fetchOnce(ctx context.Context, c *readCall, key wire.Key, h
 }
 
 // fetchCell is fetchOnce for one caller.
-func (d *readDriver) fetchCell(ctx context.Context, c *readCall, key wire.Key, head *version.Cell) (*version.Cell, error) {
-	if local, err := d.q.replica.Head(key); err == nil && local.Covers(head) { // an earlier fetch has just ended
-		return d.q.replica.Get(key)
+func (d *reader) fetchCell(ctx context.Context, c *readCall, key wire.Key, head *version.Cell) (*version.Cell, error) {
+	if local, err := d.q.replica.Head(key); err == nil && local.Digest() == head.Digest() { // an earlier fetch has just ended
+		if cell, err := d.q.replica.Get(key); err == nil && cell.Digest() == head.Digest() {
+			return cell, nil
+		}
 	}
 	read := time.Now()
 	answers, err := d.askAndWait(c, []wire.Query{{Key: key}}, false)
@@ -172,7 +153,7 @@ func (d *readDriver) fetchCell(ctx context.Context, c *readCall, key wire.Key, h
 }
 
 // askAndWait sends a further read to the owner that a call has asked, and returns its answers.
-func (d *readDriver) askAndWait(c *readCall, queries []wire.Query, stripped bool) ([]wire.Answer, error) {
+func (d *reader) askAndWait(c *readCall, queries []wire.Query, stripped bool) ([]wire.Answer, error) {
 	replies := make(chan peer.Reply, 1)
 	d.Deadline = d.AtLeast(d.q.router.Timeout(), time.Now())
 	d.callNode(c, wire.AppendRead(nil, queries, stripped), d.Deadline, func(r peer.Reply) {

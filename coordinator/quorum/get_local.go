@@ -1,12 +1,8 @@
 package quorum
 
 import (
-	"context"
 	"runtime"
-	"slices"
-	"time"
 
-	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -16,118 +12,90 @@ import (
 
 // This file is the local replica's part of a read.
 
-// localKeys yields the keys that the local replica is to read, with their projections.
-func (d *readDriver) localKeys(yield func(wire.Key, *version.Projection) bool) {
-	for g := range d.groups {
-		for _, n := range d.groups[g].items {
-			if d.groups[g].selfIsOwner() && !yield(d.items[n].key, &d.items[n].projection) {
-				return
-			}
+// readLocal reads the keys that this node owns from its replica, in their order.
+func (d *reader) readLocal() {
+	if len(d.items) > 1 && !d.beforeWrite { // a write has prefetched its keys
+		if d.q.replica.ReadsAreSlow() {
+			d.q.replica.Prefetch(d.unreadKeys)
 		}
+		d.readLarge()
 	}
-}
-
-// readLocal reads a group's cells from the local replica, and counts that as its vote.
-func (d *readDriver) readLocal(at int) {
-	g := &d.groups[at]
-	if !g.selfIsOwner() || g.tally.Asked&tally.Bit(0) != 0 {
-		return
-	}
-	var err error
-	var damaged []int32
+	var failure error
 	size, longest := 0, 0 // of the cells; of the strings of which they are excerpts
-	g.stamp = d.q.replica.BeginRead()
-	for _, n := range g.items {
+	for n := range d.items {
 		it := &d.items[n]
-		if it.mayDefer && d.loaded > d.q.replica.Knobs.ReadBudget {
-			it.err = ErrDeferred
+		if !it.isUnread() {
 			continue
 		}
-		if err = nil; it.local == nil { // else readLarge has read it
-			projection := it.projection
-			if d.beforeWrite {
-				projection = version.Projection{Head: true, Bytes: version.NoBytes, Blind: true} // a write only has to know whether other replicas have more
-			}
-			it.local, it.postponed, err = d.q.replica.GetOrPostpone(it.key, projection)
+		if d.readItem(it); it.localErr != nil && !storage.IsDamagedRow(it.localErr) { // the replica logs those itself, once
+			failure = it.localErr
 		}
-		if storage.IsDamagedRow(err) {
-			damaged = append(damaged, n)
+		if it.needsNoPeer {
 			continue
 		}
-		if err != nil {
-			break
-		}
-		if it.ordered {
-			it.aged, it.localAge = it.local, d.q.replica.KeyAge(it.key)
-		}
-		omitted := it.local.OmittedBytes()
-		if size += len(it.local.Bytes()); it.mayDefer {
-			longest = max(longest, omitted) // a peer's further ones are deferred
+		if size += len(it.local.Bytes()); it.MayDefer {
+			longest = max(longest, it.local.OmittedBytes()) // a peer's further ones are deferred
 		} else {
-			size += omitted
-		}
-		if d.loaded += footprint(it.local); it.postponed {
-			d.loaded += it.projection.Limit
+			size += it.local.OmittedBytes()
 		}
 	}
-	d.readHereAt = time.Now()
-	if d.loaded > d.q.replica.Knobs.ReadBudget {
-		g.items = slices.DeleteFunc(g.items, func(n int32) bool { return d.items[n].err == ErrDeferred })
+	if failure != nil {
+		d.q.log.Warn("the local replica cannot be read", "err", failure)
 	}
-	if len(damaged) > 0 && len(damaged) < len(g.items) && (err == nil || storage.IsDamagedRow(err)) {
-		d.splitDamaged(at, damaged)
-		g, err = &d.groups[at], nil
-	}
-	if err == nil {
-		d.rereadSnapshots(g)
-	}
-	d.Extend(route.TransferTime(size + longest)) // the other replicas may send about as much
-	g.tally.MarkAsked(0)
-	g.tally.RecordAnswer(0, err == nil)
-	if err == nil {
-		return
-	}
-	if !storage.IsDamagedRow(err) { // the replica logs those itself, once
-		d.q.log.Warn("the local replica cannot be read", "err", err)
-	}
-	for _, n := range g.items {
-		d.items[n].local, d.items[n].postponed = nil, false
+	if extra := route.TransferTime(size + longest); extra > 0 { // the other replicas may send about as much
+		d.Extend(extra)
 	}
 }
 
-// splitDamaged moves the items whose local rows are damaged into a new group, in which another
-// owner votes in this node's place.
-func (d *readDriver) splitDamaged(at int, items []int32) {
-	d.groups = route.Grow(d.groups)
-	g, n := &d.groups[at], &d.groups[len(d.groups)-1]
-	targets := append(n.targets, g.targets...)
-	n.set, n.size, n.poll = g.set, g.size, g.poll
-	n.targets = targets
-	n.tally.MarkAsked(0)
-	n.tally.RecordAnswer(0, false)
-	n.tooFewOwners = n.tally.Outcome() == tally.Missed
-	n.items = append(n.items[:0], items...)
-	g.items = slices.DeleteFunc(g.items, func(i int32) bool { return slices.Contains(items, i) })
-	d.open++
+func (it *readItem) isUnread() bool {
+	return it.isOwner && !it.hasLocal && it.localErr == nil && it.Err == nil
+}
+
+// unreadKeys yields the keys that readLocal is about to read, with their projections.
+func (d *reader) unreadKeys(yield func(wire.Key, *version.Projection) bool) {
+	for n := range d.items {
+		if it := &d.items[n]; it.isUnread() && !yield(it.Key, &it.Projection) {
+			return
+		}
+	}
+}
+
+// readItem is readLocal for one key. If that fails, another owner votes in this node's place.
+func (d *reader) readItem(it *readItem) {
+	switch {
+	case it.MayDefer && d.loaded > d.q.replica.Knobs.ReadBudget:
+		it.local, it.Err = nil, ErrDeferred
+		return
+	case it.local != nil: // readLarge has read it
+	case d.beforeWrite: // a write only has to know whether other replicas have more
+		it.local, it.postponed, it.localErr = d.q.replica.GetOrPostpone(it.Key, version.Projection{Head: true, Bytes: version.NoBytes, Blind: true})
+	default:
+		it.local, it.postponed, it.localErr = d.q.replica.GetOrPostpone(it.Key, it.Projection)
+	}
+	if it.hasLocal = it.localErr == nil; !it.hasLocal {
+		it.local, it.postponed = nil, false
+	}
+	if d.loaded += footprint(it.local); it.postponed {
+		d.loaded += it.Projection.Limit
+	}
+}
+
+// loadWhole replaces an item's local cell with all of the key, as it is now.
+func (d *reader) loadWhole(it *readItem) {
+	compared := it.local.Digest()
+	it.local, it.Err = d.q.replica.Get(it.Key)
+	it.postponed, it.isLater = false, it.isLater || it.local.Digest() != compared
 }
 
 // readLarge reads a batch's large collections from the local replica in parallel if all their
 // fields are needed, as for SINTER. readLocal repeats any read that fails here.
-func (d *readDriver) readLarge() {
-	if len(d.items) < 2 || d.beforeWrite {
-		return
-	}
+func (d *reader) readLarge() {
 	var large []*readItem
-	for i := range d.groups {
-		if !d.groups[i].selfIsOwner() {
-			continue
-		}
-		for _, n := range d.groups[i].items {
-			if it := &d.items[n]; it.projection.IsWhole() && it.projection.Limit == 0 {
-				head, err := d.q.replica.GetProjection(it.key, version.Projection{Head: true})
-				if err == nil && head.IsHead() && head.FieldExpiries().Fields == 0 { // else it may be postponed
-					large = append(large, it)
-				}
+	for n := range d.items {
+		if it := &d.items[n]; it.Projection.Limit == 0 && it.Projection.IsWhole() && it.isUnread() {
+			head, err := d.q.replica.GetProjection(it.Key, version.Projection{Head: true})
+			if err == nil && head.IsHead() && head.FieldExpiries().Fields == 0 { // else it may be postponed
+				large = append(large, it)
 			}
 		}
 	}
@@ -140,7 +108,7 @@ func (d *readDriver) readLarge() {
 		room <- struct{}{}
 		readers.Go(func() {
 			defer func() { <-room }()
-			if cell, err := d.q.replica.GetProjection(it.key, it.projection); err == nil {
+			if cell, err := d.q.replica.GetProjection(it.Key, it.Projection); err == nil {
 				it.local = cell
 			}
 		})
@@ -148,46 +116,18 @@ func (d *readDriver) readLarge() {
 	readers.Wait()
 }
 
-// repairLocal has the local replica merge the writes that it lacks. If that may change the
-// fields read of a large collection, it waits for the merge and reads them again.
-func (d *readDriver) repairLocal(ctx context.Context) {
-	var again []*readItem
-	var missing []wire.KeyedCell
-	for n := range d.items {
-		switch it := &d.items[n]; {
-		case !it.behind || it.err != nil:
-		case it.local.IsHead() && it.projection.AffectedBy(it.missing) && it.leader != "": // by then it may have later writes, with gaps
-			d.q.repairs.add("", it.key, it.missing, d.began)
-			it.err = d.redirectTo(it.leader)
-		case it.local.IsHead() && it.projection.AffectedBy(it.missing):
-			again, missing = append(again, it), append(missing, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing.Cell()})
-		case it.monotonic:
-			missing = append(missing, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing.Cell()})
-		default:
-			d.q.repairs.add("", it.key, it.missing, d.began)
-		}
+// rereadItem reads an item's local cell again.
+func (d *reader) rereadItem(it *readItem) {
+	if it.Err != nil || !it.hasLocal {
+		return
 	}
-	err := d.q.catchUp(ctx, missing, d.began, d.Deadline, d.Last, true)
-	if err != nil && route.RefusedLocally(err) {
-		d.q.router.Degrade("", err) // another owner can read
+	wasLarge := it.local.IsHead()
+	if it.local, it.postponed, it.Err = d.q.replica.GetOrPostpone(it.Key, it.Projection); it.Err != nil {
+		return
 	}
-	for _, it := range again {
-		if it.err = it.redirectIfFull(err); err == nil {
-			it.cell, it.err = d.q.replica.GetLimited(it.key, it.projection)
-			it.postponed = false
-		}
-	}
-}
-
-// loadPostponed loads the fields that may take long to find. The replicas have compared their heads
-// by now, so a slow load neither uses up the time limit nor lets them drift apart.
-func (d *readDriver) loadPostponed() {
-	for n := range d.items {
-		if it := &d.items[n]; it.postponed && it.err == nil {
-			it.cell, it.err = d.q.replica.GetLimited(it.key, it.projection)
-			if it.leader != "" && it.err == nil && it.cell.Digest() != it.local.Digest() {
-				it.err = d.redirectTo(it.leader)
-			}
-		}
+	// The peers have answered for the earlier cell. Only a head can be repaired with answers for a head,
+	// and an excerpt cannot be merged at all.
+	if it.group != nil && it.group.Differs(it.at) && (it.local.IsExcerpt() || it.local.IsHead() && !wasLarge) {
+		d.loadWhole(it)
 	}
 }

@@ -11,18 +11,18 @@ import (
 // repairHeads adds to the awaited repairs of a monotonic read what the owners that have answered lack
 // of a large collection. Their answers only say that they have nothing newer, so it asks for their
 // heads.
-func (d *readDriver) repairHeads(ctx context.Context, g *readGroup) {
+func (d *reader) repairHeads(ctx context.Context, g *readGroup) {
 	var asks []wire.Query
-	for _, n := range g.items {
-		if it := &d.items[n]; it.monotonic && it.err == nil && it.cell.IsHead() {
-			asks = append(asks, wire.Query{Key: it.key, Digest: it.cell.Digest()})
+	for _, it := range g.items {
+		if it.Monotonic && it.Err == nil && it.Cell.IsHead() {
+			asks = append(asks, wire.Query{Key: it.Key, Digest: it.Cell.Digest()})
 		}
 	}
-	for _, c := range g.answers {
-		if !c.owner || len(asks) == 0 {
+	for owner := range g.AnsweredOwners {
+		if owner == g.Self || len(asks) == 0 {
 			continue
 		}
-		body, _, err := peer.Ask(ctx, d.q.peers, c.Node, peer.KindRead, wire.AppendRead(nil, asks, true), d.q.router.Timeout()/2)
+		body, _, err := peer.Ask(ctx, d.q.peers, owner, peer.KindRead, wire.AppendRead(nil, asks, true), d.q.router.Timeout()/2)
 		if err != nil {
 			continue // like any read repair, it may fail with its node
 		}
@@ -32,7 +32,7 @@ func (d *readDriver) repairHeads(ctx context.Context, g *readGroup) {
 				continue
 			}
 			if writes := d.q.writesBeyond(asks[i].Key, head.Cell); writes != nil {
-				d.awaitedRepairs = append(d.awaitedRepairs, repair{c.Node, wire.KeyedCell{Key: asks[i].Key, Cell: writes}, d.began})
+				d.awaitedRepairs = append(d.awaitedRepairs, repair{owner, wire.KeyedCell{Key: asks[i].Key, Cell: writes}, d.began})
 			}
 		}
 	}

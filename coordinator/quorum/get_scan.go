@@ -5,11 +5,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/bits"
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/quorum/tally"
+	"github.com/dynaring/dynaring/coordinator/quorum/get"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -61,30 +60,26 @@ func (q *Quorums) ScanOwners(ctx context.Context, v *route.View, s wire.ScanRequ
 	if route.QuorumLost(p, need) {
 		need = max(1, len(p.Owners)) // pending owners cannot be scanned
 	}
-	d := scanDriver{q: q, deadline: deadline, request: s, poll: q.newPoll(v, p, need, "", "", nil)}
-	d.answers = make(chan pageAnswer, len(d.targets))
-	d.sloppy = true // fallbacks cannot be scanned either
-	d.tally.Loose = slices.ContainsFunc(p.Groups, func(g ring.Group) bool { return len(g.Owners) < need })
-	if !d.require(q.RequiredOwners(v, asked, s.First, s.Last)) {
+	plan := q.planGet(v, p, need, "", nil)
+	plan.OwnersOnly, plan.AsksAll = true, all // fallbacks cannot be scanned either
+	for _, owner := range q.RequiredOwners(v, asked, s.First, s.Last) {
+		plan.Required = append(plan.Required, cmp.Or(owner, plan.Self))
+	}
+	d := scanDriver{q: q, deadline: deadline, request: s, answers: make(chan pageAnswer, 2*len(plan.Owners))} // a relay asks again
+	if d.Init(plan, scanPeerState{q.router}); slices.ContainsFunc(plan.Required, func(owner string) bool { return !d.Reaches(owner) }) {
 		return nil, ErrLeaderMissed
 	}
-	if d.selfIsOwner() {
-		d.tally.MarkAsked(0)
-	}
-	for all && d.askNext(time.Now(), scanPeerState{q.router}) {
-	}
-	d.advance(true, time.Now(), scanPeerState{q.router})
-	d.sendRequests()
-	if d.selfIsOwner() {
+	d.sendRequests(d.Start(nil, time.Now()))
+	if d.IsOwner {
 		page, err := q.replica.Scan(ctx, s)
-		d.recordPage(0, page, err)
+		d.recordPage(get.Self, page, err)
 	}
-	if d.run(ctx, all); d.lacksRequired() {
+	if d.run(ctx, all); d.LacksRequired() && !d.MetNonOwner() { // else the caller asks the slots' new owners
 		return nil, ErrLeaderMissed
 	}
-	if d.result != tally.Met {
+	if !d.IsMet() {
 		return nil, &route.NoQuorumError{
-			Op: route.OpScan, Need: d.tally.Need, Got: d.tally.ReportedVotes(), NotOwner: d.notOwner, Slots: []ring.Range{{Lo: s.First, Hi: s.Last}},
+			Op: route.OpScan, Need: need, Got: d.Votes(), NotOwner: d.MetNonOwner(), Slots: []ring.Range{{Lo: s.First, Hi: s.Last}},
 		}
 	}
 	return d.pages, nil
@@ -92,32 +87,12 @@ func (q *Quorums) ScanOwners(ctx context.Context, v *route.View, s wire.ScanRequ
 
 // scanDriver reads one page from R owners.
 type scanDriver struct {
-	poll
+	get.Get
 	q        *Quorums
 	deadline time.Time
 	request  wire.ScanRequest
 	answers  chan pageAnswer
 	pages    []wire.Page
-	notOwner bool // a node has answered that it does not own the slots
-}
-
-// require makes owners a part of the quorum, and reports whether they can be reached.
-func (d *scanDriver) require(owners []string) bool {
-	for _, node := range owners {
-		pos := slices.Index(d.targets, node) + 1
-		if pos == 0 && node != "" {
-			return false
-		}
-		d.tally.Required |= tally.Bit(pos)
-	}
-	return true
-}
-
-// lacksRequired reports whether a required owner is the reason for a missed quorum. If it has answered that the slots have
-// other owners, the caller asks those.
-func (d *scanDriver) lacksRequired() bool {
-	t := &d.tally
-	return !d.notOwner && (t.Required&t.Failed != 0 || t.Required&^t.Succeeded != 0 && t.Acks() >= t.Need)
 }
 
 // pageAnswer is one owner's answer to a scan.
@@ -140,19 +115,17 @@ type scanPeerState struct{ *route.Router }
 
 func (scanPeerState) HedgeDelay(string, uint8) time.Duration { return scanHedgeDelay }
 
-// sendRequests sends the request to the owners that the poll has newly chosen.
-func (d *scanDriver) sendRequests() {
-	for to := d.tally.TakeUnsent(); to != 0; to &= to - 1 {
-		pos := bits.TrailingZeros64(to)
-		d.q.peers.Call(d.targets[pos-1], peer.Bulk, peer.KindScan, wire.AppendScan(nil, d.request), d.deadline, func(r peer.Reply) {
-			d.answers <- pageAnswer{pos, bytes.Clone(r.Body), r.Err}
+// sendRequests sends the request to some owners.
+func (d *scanDriver) sendRequests(asks []get.Ask) {
+	for _, ask := range asks {
+		d.q.peers.Call(ask.Node, peer.Bulk, peer.KindScan, wire.AppendScan(nil, d.request), d.deadline, func(r peer.Reply) {
+			d.answers <- pageAnswer{ask.Pos, bytes.Clone(r.Body), r.Err}
 		})
 	}
 }
 
 func (d *scanDriver) recordPage(pos int, page wire.Page, err error) {
-	d.notOwner = d.notOwner || peer.CodeOf(err) == peer.CodeNotOwner
-	if d.tally.RecordAnswer(pos, err == nil); err == nil {
+	if d.sendRequests(d.Step(pos, get.Answer{Err: err}, time.Now())); err == nil {
 		page.Cells = slices.DeleteFunc(page.Cells, func(kc wire.KeyedCell) bool { return !bytes.HasPrefix(kc.Key.Key, d.request.Prefix) })
 		d.pages = append(d.pages, page)
 	}
@@ -169,13 +142,11 @@ func (d *scanDriver) run(ctx context.Context, all bool) {
 	defer timer.Stop()
 	for {
 		now := time.Now()
-		d.advance(true, now, scanPeerState{d.q.router})
-		next := d.hedge(now, last, last, scanPeerState{d.q.router})
-		d.sendRequests()
-		if d.result != tally.Pending {
+		asks, next := d.Tick(now, last, last)
+		if d.sendRequests(asks); d.IsDone() {
 			next = route.Earlier(soon, d.deadline)
 		}
-		if !now.Before(next) || d.result != tally.Pending && d.tally.Waiting() == 0 || ctx.Err() != nil {
+		if !now.Before(next) || d.IsDone() && !d.IsWaiting() || ctx.Err() != nil {
 			return
 		}
 		timer.Reset(next.Sub(now))

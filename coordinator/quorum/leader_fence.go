@@ -24,40 +24,17 @@ func (q *Quorums) mayReplace(owners []string) bool {
 	})
 }
 
-// replacedOwners returns the owners for which fallbacks have voted in a read, although they have not refused it.
-func (d *readDriver) replacedOwners(g *readGroup) []string {
-	if !g.sloppy || g.tally.Outcome() != tally.Met {
-		return nil
-	}
-	p := d.ring.Lookup(d.items[g.items[0]].key.Slot)
-	if g.tally.HasOwnerMajority(g.tally.Succeeded, p.Width) {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(p.Owners), func(owner string) bool {
-		at := slices.Index(g.targets, owner)
-		return at >= 0 && (g.tally.Succeeded|g.refused)&tally.Bit(at+1) != 0
-	})
-}
-
-// retryWithOwners has a group read again, by when a prober may relay the requests.
-func (d *readDriver) retryWithOwners(g *readGroup) {
-	g.rerouted = time.Now().Before(d.rerouteBy)
-	for _, n := range g.items {
-		d.items[n].err = route.ErrBusy
-	}
-}
-
 // withEpochs adds the update's epoch to a read, so that the answer says if it is revoked. It also adds which of the owner's
 // epochs are revoked. That owner may be the node that the failover has skipped. If it stores its own copy of a commit only
 // after this read, it has to know that the copy is late.
-func (d *readDriver) withEpochs(c *readCall, request []byte) []byte {
+func (d *reader) withEpochs(c *readCall, request []byte) []byte {
 	revoked := d.q.leadership.Epochs().Revoked(c.Node)
 	return wire.ReadWithEpochs(request, wire.ReadEpochs{Own: uint64(d.epoch), Revoked: uint64(revoked)})
 }
 
 // checkingEpoch returns the callback for the answer to an update's read. A revocation in it ends the epoch, so the update is
 // handed back before it has written.
-func (d *readDriver) checkingEpoch(node string, done func(peer.Reply)) func(peer.Reply) {
+func (d *reader) checkingEpoch(node string, done func(peer.Reply)) func(peer.Reply) {
 	q, epoch := d.q, d.epoch
 	return func(r peer.Reply) {
 		if q.takeRevoked(node, &r) < epoch && r.Err == nil {
@@ -77,7 +54,8 @@ func (q *Quorums) takeRevoked(node string, reply *peer.Reply) leadership.Epoch {
 	return leadership.Epoch(epoch)
 }
 
-// judgeQuorum looks at a group whose quorum is met. replaced are as in replacedOwners. revoked says that the quorum rests
+// judgeQuorum looks at a group whose quorum is met. replaced are the owners for which fallbacks have voted, although they
+// have not refused their copies. revoked says that the quorum rests
 // on nodes that had revoked the epoch.
 func (r *replication) judgeQuorum(g *writeGroup) (replaced []string, revoked bool) {
 	r.Mu.Lock()

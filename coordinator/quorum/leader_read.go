@@ -1,263 +1,229 @@
 package quorum
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/quorum/tally"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/index/keyage"
-	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring/clustertime"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file orders reads (invariant: linearizability). Every write is visible, held or prepared at its slot's leader
-// before any other replica has it. So a read needs no write-back if the leader is in its quorum, and answers
-// only after the commit that it has prepared for the key, and after the held writes that another owner has shown.
+// before any other replica has it. So a read needs no write-back if its answer is a state that the leader has had.
 //
-// Another owner asks the leader as it would ask any peer. The leader never waits with that answer. If it cannot
-// vouch for a key at once, the command is redirected to it (route.RedirectError), and waits there.
+//   - The leader's read is a barrier (leader_barrier.go) and a snapshot of its replica (leader_snapshot.go). Unless it has a
+//     lease, a get then compares that snapshot with the other owners. If one is slow, the get asks the next. If one has more,
+//     the leader waits for those writes, and takes the snapshot again.
+//   - Another owner runs a get that includes the leader (leader_follower.go). If the leader is slow, that get waits. If the
+//     leader fails, or cannot vouch for a key at once, the command is redirected.
 
-// Read is [Quorums.Read] for a batch with Ordered reads.
+// orderedRead is the steps that [Leader.Read] adds to those of [Quorums.Read].
+type orderedRead struct {
+	*reader
+	leader *Leader
+	bypass bool   // as in [Request]
+	stamp  uint64 // from before the snapshots were last taken: see [replica.Replica.MayBeTorn]
+}
+
+// Read is [Quorums.Read] for a batch with reads that are Ordered, or InSnapshot.
 func (l *Leader) Read(ctx context.Context, req Request, reads []Read) {
-	req.leader = l
-	l.q.Read(ctx, req, reads)
+	clearOutcomes(reads)
+	isOrdered := l.findLeaders(&req, reads)
+	l.awaitBarrier(&req, reads) // before the admission, so that no read holds up others while it waits
+	o := orderedRead{reader: l.q.admitReads(ctx, &req, reads), leader: l, bypass: req.Bypass}
+	defer o.complete()
+	o.needsOwners = isOrdered
+	now := l.q.replica.Now()
+	l.awaitRenewals(&req, reads, now)
+	o.useLeases(&req)
+
+	o.takeSnapshots()
+	o.noteLocalStates(now)
+	o.askReplicas(ctx)
+	o.retakeOvertaken()
+	o.redirectUnvouched()
+
+	o.mergeAnswers()
+	o.redirectUnsure()
+	o.repairReplicas(ctx)
+	o.withholdLaterStates()
+	o.redirectSlots()
+	o.fillAges()
+	o.finishReads()
 }
 
-// IsCurrent implements [serve.Leader].
-func (l *Leader) IsCurrent(key wire.Key) bool {
-	return !l.isLockedForLong(key.Slot) && l.isCurrent(key)
-}
+// isLedHere reports whether a read has yet to run, with this node as its leader.
+func (r *Read) isLedHere() bool { return r.Ordered && r.Leader == "" && r.Err == nil }
 
-// isCurrent reports whether this node may answer a read of a key at once, as the leader of its slot.
-func (l *Leader) isCurrent(key wire.Key) bool {
-	return l.q.leadership.Leads(key.Slot) && !l.participant.IsPrepared(key) && !l.mustAwaitHeld(key.Slot)
-}
-
-// mustAwaitHeld reports whether a read waits for a slot's held writes, although no other owner has shown them. Another owner may
-// have invalidated a client's cache for them already.
-func (l *Leader) mustAwaitHeld(slot uint16) bool {
-	return l.q.replica.Held(slot) != nil && (l.q.replica.MayShowHeld(slot) || l.q.mayBeCached())
-}
-
-// findLeaders fills in the Leader of each Ordered read, and waits until this node is current on the keys that it leads
-// itself. A read that cannot go on gets its Err, and one whose owners all fail is no longer Ordered.
-func (l *Leader) findLeaders(req *Request, reads []Read) {
+// findLeaders fills in the Leader of each Ordered read, and reports whether there are any. A read whose owners all fail is
+// no longer Ordered.
+func (l *Leader) findLeaders(req *Request, reads []Read) (isOrdered bool) {
 	rt, v := l.q.router, l.q.router.View()
-	var waiting []wire.Key
+	statuses := rt.StatusesIn(v)
 	for i := range reads {
 		r := &reads[i]
 		if !r.Ordered {
 			continue
 		}
-		req.isLed = true
+		isOrdered = true
 		p := v.Ring.Lookup(r.Key.Slot)
 		here := slices.Contains(p.Owners, rt.Self())
-		if !here || !req.Limits.Forwarded() && !r.InSnapshot { // else the origin has chosen this node
-			leader, ok := route.Leader(p, func(node string) route.Health { return rt.StatusIn(&v, node).Health() })
-			r.Ordered = ok && slices.Contains(p.Owners, leader) && !rt.Status(leader).IsFailing() && !r.AsFallback && !req.Bypass
-			if !r.Ordered {
-				l.q.Counters.Unordered.Add(1)
-				r.Age = keyage.Least // no leader says that the value is older than the reads beside it
-				continue
-			}
-			r.Leader = rt.PeerName(leader)
+		if here && (req.Limits.Forwarded() || r.InSnapshot) { // the origin has chosen this node
+			continue
 		}
-		if !here {
+		leader, ok := route.Leader(p, func(node string) route.Health { return statuses.Of(node).Health() })
+		r.Ordered = ok && slices.Contains(p.Owners, leader) && !statuses.Of(leader).IsFailing() && !r.AsFallback && !req.Bypass
+		if !r.Ordered {
+			l.q.Counters.Unordered.Add(1)
+			r.Age = keyage.Least // no leader says that the value is older than the reads beside it
+		} else if r.Leader = rt.PeerName(leader); !here {
 			r.Err = &route.RedirectError{Node: r.Leader}
-		} else if r.Leader == "" && !l.isCurrent(r.Key) {
-			waiting = append(waiting, r.Key)
 		}
 	}
-	if len(waiting) == 0 {
+	return isOrdered
+}
+
+// useLeases spares the get of each slot whose reads can all use a lease.
+func (o *orderedRead) useLeases(req *Request) {
+	if !req.Verified && !o.q.opts.LeaseReads {
 		return
 	}
-	err := replica.ErrNotShared
-	if !req.Shared {
-		err = l.awaitCurrent(waiting, req.Bypass)
+	var unleased rowkey.SlotSet
+	for n := range o.items {
+		if it := &o.items[n]; it.Err == nil && !unleased.Has(it.Key.Slot) && !o.mayUseLease(req, it) {
+			unleased.Add(it.Key.Slot)
+		}
 	}
-	var slots rowkey.SlotSet
-	for _, key := range waiting {
-		slots.Add(key.Slot)
-	}
-	for i := range reads {
-		if err != nil && slots.Has(reads[i].Key.Slot) { // all, so that they keep their order
-			reads[i].Err = err
+	for n := range o.items {
+		if it := &o.items[n]; it.Err == nil && !unleased.Has(it.Key.Slot) {
+			it.needsNoPeer = true
+			o.q.Counters.LeasedReads.Add(1)
 		}
 	}
 }
 
-// awaitCurrent acquires the leadership of some keys' slots, and waits for the commits that are prepared for the keys.
-func (l *Leader) awaitCurrent(keys []wire.Key, bypass bool) error {
-	until, slots := time.Now().Add(wire.MaxBusy), make([]uint16, len(keys))
-	for i := range keys {
-		slots[i] = keys[i].Slot
-	}
-	for time.Now().Before(until) {
-		tenure, err := l.q.leadership.EnterOrder(slots, bypass)
-		if err != nil {
-			return err
-		}
-		l.q.leadership.Release(slots)
-		if tenure.Epoch == 0 {
-			l.q.Counters.Unordered.Add(uint64(len(keys)))
-		}
-		l.q.replica.AwaitHeld(slots...)
-		err = l.participant.AwaitPrepared(keys, until)
-		if err != nil || tenure.Epoch == 0 || l.q.leadership.Epoch() == tenure.Epoch { // else a failover decides those writes
-			return err
-		}
-	}
-	return route.ErrBusy
-}
-
-// awaitHeld comes before the leader reads an item again, of which a peer has shown more: rule 8 of package commitpoint. It fails if
-// this node no longer leads the slot, as after a drop.
-func (d *readDriver) awaitHeld(it *readItem) error {
-	if !it.ordered {
-		return nil
-	}
-	if d.q.replica.AwaitHeld(it.key.Slot); !d.bypass && !d.q.leadership.Leads(it.key.Slot) {
-		return &route.RedirectError{}
-	}
-	return nil
-}
-
-// awaitLeader reports whether a group waits for its leader's answer, which no hedge can replace. It gives up on a leader that fails.
-func (d *readDriver) awaitLeader(at int, now time.Time) bool {
-	g := &d.groups[at]
-	if g.result != tally.Pending || !g.lacksLeader() {
+// mayUseLease reports whether this node, as the slot's leader, can answer a read by itself. The other owners may have acknowledged a
+// commit that is only prepared here. If its lock ends without that commit, the lease has ended before. Any member can verify a
+// lease, so the read of a strict key takes none.
+func (o *orderedRead) mayUseLease(req *Request, it *readItem) bool {
+	if !it.isLedHere() || it.need != 2 || it.isStrict || it.Monotonic || o.q.mayBeCached() {
 		return false
 	}
-	if d.q.router.Status(g.leader).IsFailing() {
-		g.tally.RecordAnswer(leaderPos, false)
-		d.advance(at, now)
-	}
-	return true
+	return o.q.isVerified(req, it.list) && !o.leader.participant.IsPrepared(it.Key) && o.q.hasLease(o.view.Ring, it.Key)
 }
 
-// redirectTo returns the error that has a leader run a read itself, or has another leader chosen if that one fails.
-func (d *readDriver) redirectTo(leader string) error {
-	if d.q.router.Status(leader).IsFailing() {
-		leader = ""
-	}
-	return &route.RedirectError{Node: leader}
+// cellAge is how long the local replica had had a cell, at least, before the other nodes were asked.
+type cellAge struct {
+	cell *version.Cell
+	age  time.Duration // 0: not known
 }
 
-// keepLeadersOrder makes sure that the merge of a group's answers is a state that the leader has had. Any other replica
-// may have answered with a later write, but lack one in between. The leader then reads its own cell again, and also those
-// that follow in the same slot, which must not be older.
-func (d *readDriver) keepLeadersOrder(g *readGroup) {
-	var reread rowkey.SlotSet
-	for at, n := range g.items {
-		switch it := &d.items[n]; {
-		case !it.ordered || it.inSnapshot || it.err != nil:
-		case !reread.Has(it.key.Slot) && !slices.ContainsFunc(g.answers, func(c *readCall) bool {
-			return !c.same && c.Node != it.leader && !it.local.Includes(c.got[at].Cell)
-		}):
-		case it.leader != "":
-			it.err = d.redirectTo(it.leader)
-		case g.tally.Succeeded&tally.Bit(0) != 0:
-			reread.Add(it.key.Slot)
-			it.err = cmp.Or(d.leader.participant.AwaitPrepared([]wire.Key{it.key}, d.Last), d.awaitHeld(it))
-			d.rereadItem(g, at)
+// noteLocalStates follows the read of the local replica. now is the time up to which the leader has awaited renewals.
+func (o *orderedRead) noteLocalStates(now int64) {
+	for n := range o.items {
+		it := &o.items[n]
+		if !it.Ordered {
+			continue
+		}
+		if it.hasLocal {
+			it.aged = cellAge{it.local, o.q.replica.KeyAge(it.Key)}
+		}
+		if it.Leader == "" {
+			it.Now = now
+		} else {
+			it.order = o.orderFor(it, now)
 		}
 	}
 }
 
-// deferBehindLaterStates looks for cells that are newer than the leader's read of their slot: a large collection has been read again,
-// or a peer has answered with writes of the next leader. The reads of the slot from there on are deferred, except for its first.
-func (d *readDriver) deferBehindLaterStates() {
-	if len(d.items) < 2 {
+// isOvertaken reports whether a node other than the leader has answered with writes that the local cell lacks.
+func (it *readItem) isOvertaken() bool {
+	if it.group == nil {
+		return false
+	}
+	for node, cell := range it.group.Cells(it.at) {
+		if node != it.Leader && !it.local.Includes(cell) {
+			return true
+		}
+	}
+	return false
+}
+
+// withholdLaterStates looks for cells that are newer than the snapshot of their slot: a large collection has been read again,
+// or a peer has answered with writes of the next leader. A follower redirects such a read. The leader defers the reads of the
+// slot from there on, except for its first.
+func (o *orderedRead) withholdLaterStates() {
+	if !anyItem(o.items, func(it *readItem) bool { return it.Cell != it.local }) {
 		return
 	}
 	var begun, newer rowkey.SlotSet
-	for n := range d.items {
-		it := &d.items[n]
-		if !it.ordered || it.leader != "" || it.err != nil {
+	for n := range o.items {
+		it := &o.items[n]
+		if !it.Ordered || it.Err != nil {
 			continue
 		}
-		slot := it.key.Slot
-		if it.cell != it.local && it.cell.Digest() != it.local.Digest() && (d.hasChanged(int32(n)) || !d.q.leadership.Leads(slot)) {
+		slot, differs := it.Key.Slot, it.Cell.Digest() != it.local.Digest()
+		if it.Leader != "" {
+			if differs && it.local.IsHead() {
+				it.Err = o.q.redirectTo(it.Leader)
+			}
+			continue
+		}
+		if differs && (o.hasChanged(it) || !o.q.leadership.Leads(slot)) {
 			newer.Add(slot)
 		}
-		if begun.Has(slot) && newer.Has(slot) && it.mayDefer {
-			it.err = ErrDeferred
+		if begun.Has(slot) && newer.Has(slot) && it.MayDefer {
+			it.Err = ErrDeferred
 		}
 		begun.Add(slot)
 	}
 }
 
-// maxSkew is how far the clocks of two nodes can be apart, in ms.
-const maxSkew = int64(2 * clustertime.Slack / time.Millisecond)
-
-// orderOf returns what a call asks of its group's leader. The leader's clock matters only for a string that expires about now.
-func (d *readDriver) orderOf(c *readCall) wire.Order {
-	g := &d.groups[c.group]
-	if c.Node != g.leader {
-		return 0
+// redirectSlots redirects all reads of a slot if one of them is. So they keep their order, and a snapshot stays whole.
+func (o *orderedRead) redirectSlots() {
+	var redirects map[uint16]error
+	for n := range o.items {
+		it := &o.items[n]
+		if _, ok := it.Err.(*route.RedirectError); ok && (it.InSnapshot || it.Ordered) {
+			if redirects == nil {
+				redirects = map[uint16]error{}
+			}
+			redirects[it.Key.Slot] = it.Err
+		}
 	}
-	now := d.q.replica.Now()
-	expiresSoon := func(n int32) bool {
-		it := &d.items[n]
-		return it.local != nil && !it.local.IsCollection() && d.q.replica.MayExpireIn(it.key, it.local, now-maxSkew, now+maxSkew)
+	for n := 0; redirects != nil && n < len(o.items); n++ {
+		if it := &o.items[n]; (it.InSnapshot || it.Ordered) && it.Err != ErrDeferred && redirects[it.Key.Slot] != nil {
+			it.Err = redirects[it.Key.Slot]
+		}
 	}
-	if !c.relayed && slices.ContainsFunc(g.items, expiresSoon) {
-		return wire.WithClock
-	}
-	return wire.WithAge
 }
 
-// redirectExpiring has the leader run the reads of keys that expire about now, or whose fields may, so that one clock decides when.
-// A command goes by the later of this node's time and the leader's. So if the leader has sent its time, it only has to run
-// those whose strings have expired here, and not there.
-func (d *readDriver) redirectExpiring(now int64) {
-	for n := range d.items {
-		it := &d.items[n]
-		if it.leader == "" || it.err != nil || it.cell == nil {
+// fillAges gives each ordered read its [Read.Age]. A write that has come since the local cell was read does not count, or a
+// read of many keys would have to be repeated for all that happens while it waits for its peers.
+func (o *orderedRead) fillAges() {
+	var waited time.Duration
+	if len(o.groups) > 0 {
+		waited = time.Since(o.askedAt)
+	}
+	for n := range o.items {
+		it := &o.items[n]
+		if !it.Ordered || it.Err != nil {
 			continue
 		}
-		from, to := now-maxSkew, now+maxSkew
-		if it.leadersNow != 0 && expiresAsAWhole(it.cell) {
-			from, to = it.leadersNow, now+1
+		here := it.aged.age + waited
+		if it.aged.age == 0 || it.Cell != it.aged.cell {
+			here = o.q.replica.KeyAge(it.Key)
 		}
-		if d.q.replica.MayExpireIn(it.key, it.cell, from, to) {
-			it.err = d.redirectTo(it.leader)
+		switch {
+		case it.Leader != "":
+			it.Age = min(it.Age, here) // a new leader may lack what this node has
+		case it.behind:
+			it.Age = keyage.Least
+		default:
+			it.Age = here
 		}
 	}
-}
-
-// expiresAsAWhole reports whether a cell is a string of which no sibling or increment expires before the key does.
-func expiresAsAWhole(c *version.Cell) bool {
-	isEarly := func(expiry int64) bool { return expiry != 0 && expiry < c.KeyEnd() }
-	return !c.IsCollection() &&
-		!slices.ContainsFunc(c.Versions, func(v version.Version) bool { return isEarly(v.Expiry) }) &&
-		!slices.ContainsFunc(c.Contributions, func(t version.Contribution) bool { return isEarly(t.Expiry) })
-}
-
-// ageOf returns the [Read.Age] of an item that has its cell.
-func (d *readDriver) ageOf(it *readItem) time.Duration {
-	switch {
-	case !it.ordered:
-		return 0
-	case it.leader != "":
-		return min(it.leadersAge, d.ageHere(it)) // a new leader may lack what this node has
-	case it.behind:
-		return keyage.Least
-	}
-	return d.ageHere(it)
-}
-
-// ageHere returns how long ago the local replica has got an item's cell, at least. A write that has come since the cell was
-// read does not count, or a read of many keys would have to be repeated for all that happens while it waits for its peers.
-func (d *readDriver) ageHere(it *readItem) time.Duration {
-	if it.localAge == 0 || it.cell != it.aged {
-		return d.q.replica.KeyAge(it.key)
-	}
-	return it.localAge + time.Since(d.readHereAt)
 }

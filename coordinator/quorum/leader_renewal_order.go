@@ -13,9 +13,6 @@ import (
 // time at which its lane's group or its transaction has begun. If the key expires before that write is visible, the write may
 // still renew it, so a read waits for it as another write would.
 
-// renewalPoll is how often a read looks whether a lane has finished its group.
-const renewalPoll = time.Millisecond
-
 // WritingSince returns the earliest time by which a write that is not visible yet may judge the expiries of a slot, in Unix ms. The
 // caller has read the clock before, so a write that begins later finds expired all that the caller does.
 func (l *Leader) WritingSince(slot uint16) int64 {
@@ -48,23 +45,15 @@ func (l *Leader) isLockedForLong(slot uint16) bool {
 // wait gets its Err.
 func (l *Leader) awaitRenewals(req *Request, reads []Read, now int64) {
 	for i := range reads {
-		r := &reads[i]
-		if !r.Ordered || r.Leader != "" || r.Err != nil || !l.expiresIn(r.Key, l.WritingSince(r.Key.Slot), now) {
-			continue
-		}
-		err := l.awaitRenewal(r.Key, now, req.Shared)
-		for j := range reads {
-			if err != nil && reads[j].Key.Slot == r.Key.Slot { // all, so that they keep their order
-				reads[j].Err = err
-			}
+		if r := &reads[i]; r.isLedHere() && l.expiresIn(r.Key, l.WritingSince(r.Key.Slot), now) {
+			failSlots(reads, l.awaitRenewal(r.Key, now, req.Shared), r.Key)
 		}
 	}
 }
 
 // awaitRenewal is awaitRenewals for one key. A shared batch waits only for the lane, because a transaction may take seconds.
 func (l *Leader) awaitRenewal(key wire.Key, now int64, shared bool) error {
-	// The time is counted, so that a pause of the whole process does not use it up.
-	for waited := time.Duration(0); waited < wire.MaxBusy; waited += renewalPoll {
+	for waited := time.Duration(0); waited < wire.MaxBusy; {
 		switch locked := l.expiresIn(key, l.participant.PreparingSince(key.Slot), now); {
 		case locked && shared:
 			return replica.ErrNotShared
@@ -73,7 +62,9 @@ func (l *Leader) awaitRenewal(key wire.Key, now int64, shared bool) error {
 				return err
 			}
 		case l.expiresIn(key, l.WritingSince(key.Slot), now):
-			time.Sleep(renewalPoll)
+			began := time.Now()
+			l.q.replica.AwaitGroups(key.Slot)
+			waited += min(time.Since(began), wire.BusyDisk) // so that a pause of the whole process does not use the time up
 		default:
 			return nil
 		}

@@ -69,7 +69,7 @@ func (k *copies) unacknowledged(self string) (names []string) {
 	return slices.Compact(names)
 }
 
-// peerState is what copies and poll need to know about nodes: a *route.Router.
+// peerState is what copies needs to know about nodes: a *route.Router.
 type peerState interface {
 	Status(node string) route.Status
 	HedgeDelay(node string, kind uint8) time.Duration // when its answer counts as late

@@ -137,27 +137,30 @@ func (b *batch) readAndCatchUp(ctx context.Context, onlyQuorum bool) {
 		_ = b.q.catchUp(ctx, behind, now, within.Deadline, within.Deadline, false) // if this fails, the write becomes a sibling of the hints
 		return
 	}
-	rd.run(ctx, within)
+	rd.began, rd.Limits = now, within
+	rd.readLocal()
+	rd.askReplicas(ctx)
+	rd.mergeAnswers()
 	rd.failIfLoading()
 	for n := range rd.items {
 		it := &rd.items[n]
-		if q, ok := it.err.(*route.NoQuorumError); ok {
-			it.err = &route.NoQuorumError{Op: route.OpCheck, Need: q.Need, Got: q.Got, Unknown: q.Unknown, Strict: q.Strict}
+		if q, ok := it.Err.(*route.NoQuorumError); ok {
+			it.Err = &route.NoQuorumError{Op: route.OpCheck, Need: q.Need, Got: q.Got, Unknown: q.Unknown, Strict: q.Strict}
 		}
-		b.states[it.tag].read.err, b.states[it.tag].read.diverged = it.err, it.diverged
+		b.states[it.state].read.err, b.states[it.state].read.diverged = it.Err, it.diverged
 		if it.behind {
-			behind = append(behind, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing.Cell()})
+			behind = append(behind, wire.KeyedCell{Key: cloneKey(it.Key), Cell: it.missing.Cell()})
 		}
 	}
 	if err := b.q.catchUp(ctx, behind, rd.began, within.Deadline, within.Last, false); err != nil {
-		if errors.Is(err, storage.ErrDiskFull) && slices.ContainsFunc(rd.groups, func(g readGroup) bool { return g.seeksHints }) {
+		if errors.Is(err, storage.ErrDiskFull) && slices.ContainsFunc(rd.groups, func(g *readGroup) bool { return g.SeeksHints }) {
 			rd.Leave()
 			b.readAndCatchUp(ctx, true)
 			return
 		}
 		for n := range rd.items {
 			if it := &rd.items[n]; it.behind {
-				b.states[it.tag].read.err = it.redirectIfFull(err)
+				b.states[it.state].read.err = it.redirectIfFull(err)
 			}
 		}
 	}
@@ -175,9 +178,9 @@ func (b *batch) readAndCatchUp(ctx context.Context, onlyQuorum bool) {
 	})
 }
 
-// newReader returns a driver for the keys that other nodes have to be asked for (nil: there are none). hinted
+// newReader returns a reader for the keys that other nodes have to be asked for (nil: there are none). hinted
 // are the hints that a fallback coordinator merges before its other writes, so that these replace them.
-func (b *batch) newReader(onlyQuorum bool) (rd *readDriver, hinted []wire.KeyedCell) {
+func (b *batch) newReader(onlyQuorum bool) (rd *reader, hinted []wire.KeyedCell) {
 	q := b.q
 	for u := range b.states {
 		key, read, owner := b.keys.keys[u].key, &b.states[u].read, b.groupOf(int32(u)).owner
@@ -196,10 +199,14 @@ func (b *batch) newReader(onlyQuorum bool) (rd *readDriver, hinted []wire.KeyedC
 		case b.takeLease(u, p):
 		default:
 			if rd == nil {
-				rd = q.readers.Get().(*readDriver)
-				rd.beforeWrite, rd.onlyQuorum, rd.origin, rd.epoch = true, onlyQuorum, b.origin, b.epoch
+				rd = q.readers.Get().(*reader)
+				rd.readOptions = readOptions{origin: b.origin, beforeWrite: true, onlyQuorum: onlyQuorum, needsOwners: b.epoch != 0, epoch: b.epoch}
+				rd.view, rd.own = b.view, slices.Grow(rd.own, len(b.states)) // the items point into it
 			}
-			rd.addItem(&b.view, p, readItem{key: key, projection: version.Projection{Names: read.fields}, tag: u, need: read.r, strict: read.strict, optimistic: read.optimistic})
+			// Only a fallback coordinator writes without being an owner.
+			rd.own = append(rd.own, Read{Key: key, Projection: version.Projection{Names: read.fields}, AsFallback: true})
+			it := rd.addItem(&rd.own[len(rd.own)-1], p)
+			it.state, it.need, it.isStrict, it.optimistic = u, read.r, read.strict, read.optimistic
 		}
 	}
 	return rd, hinted
@@ -263,8 +270,8 @@ func (q *Quorums) catchUp(ctx context.Context, cells []wire.KeyedCell, read, dea
 // redirectIfFull returns an item's error after a catchUp. If the disk is full, it names an owner that has the missed
 // writes: among owners that are all full, the router would choose this one again (invariant: no dead end).
 func (it *readItem) redirectIfFull(err error) error {
-	if it.differsAt != "" && errors.Is(err, storage.ErrDiskFull) {
-		return &route.RedirectError{Node: it.differsAt, DiskFull: err}
+	if it.source != "" && errors.Is(err, storage.ErrDiskFull) {
+		return &route.RedirectError{Node: it.source, DiskFull: err}
 	}
 	return err
 }

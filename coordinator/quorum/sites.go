@@ -112,10 +112,13 @@ func (q *Quorums) ReachesOtherSite() bool {
 
 // failIfLoading fails the reads if the site has begun to load while they ran. They may have waited for the last
 // owner to return, which has lost its disk too. This node learns of that before it can call that owner.
-func (d *readDriver) failIfLoading() {
+func (d *reader) failIfLoading() {
+	if len(d.groups) == 0 {
+		return
+	}
 	if err := d.q.router.Ring().CheckServes(); err != nil {
 		for n := range d.items {
-			d.items[n].cell, d.items[n].err = nil, err
+			d.items[n].Cell, d.items[n].Err = nil, err
 		}
 	}
 }

@@ -91,9 +91,6 @@ func (q *Quorums) readQuorum(r *Read, p *ring.Preference) (need int, isStrict bo
 	return need, false
 }
 
-// isForStrictKey reports whether a strict key is why only owners count in a read. Eviction is the other reason.
-func (d *readDriver) isForStrictKey(it *readItem) bool { return it.strict && d.q.opts.Strict.Any() }
-
 // awaitMajority waits while too few owners can be reached for a strict write, and one of the others may only have a hiccup.
 func (q *Quorums) awaitMajority(ctx context.Context, p *ring.Preference, need int) {
 	isPaused := func(s route.Status) bool { return s.Contact == route.Paused }

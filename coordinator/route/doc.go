@@ -37,7 +37,7 @@
 //	txn/onephase.go       a slot's calls, only if all were refused, and all together
 //	txn/reroute.go        a two-phase commit, around the leaders that have refused its locks
 //	forward/reroute.go    forwarded commands, within their deadline; it also hedges reads
-//	quorum/get_reroute.go     a quorum read, which stays at its node and asks the owners of a newer ring
+//	quorum/get_driver.go  a quorum read, which stays at its node and asks the owners of a newer ring
 //
 // The package must never decide who owns a slot, which is the ring's job, or change a cell.
 package route

@@ -62,6 +62,31 @@ func (rt *Router) StatusIn(v *View, node string) Status {
 	}
 }
 
+// Statuses is [Router.StatusIn] for a batch, whose keys mostly ask about the same few nodes. It remembers the first of these.
+type Statuses struct {
+	router   *Router
+	view     View
+	known    int
+	nodes    [8]string
+	statuses [8]Status
+}
+
+// StatusesIn returns the Statuses of a view.
+func (rt *Router) StatusesIn(v View) Statuses { return Statuses{router: rt, view: v} }
+
+// Of returns a node's status.
+func (s *Statuses) Of(node string) Status {
+	if at := slices.Index(s.nodes[:s.known], node); at >= 0 {
+		return s.statuses[at]
+	}
+	status := s.router.StatusIn(&s.view, node)
+	if s.known < len(s.nodes) {
+		s.nodes[s.known], s.statuses[s.known] = node, status
+		s.known++
+	}
+	return status
+}
+
 // relayedStatus ignores gossip and the health checks, which cannot cross a cut link. The prober vouches for the node.
 // While the relay is only held, the node's own word counts again. Doubts do not, or its slots would move with each flap.
 func (rt *Router) relayedStatus(node string) Status {

@@ -108,6 +108,7 @@ var lines = [][]string{
 	{"coordinator/dblock", "coordinator/forward", "coordinator/keyspace", "coordinator/snapshot"},
 	{"coordinator/activeexpiry", "coordinator/blocking", "coordinator/quorum"},
 	{"coordinator/commitpoint", "coordinator/leadership/driver"},
+	{"coordinator/quorum/get"},
 	{"coordinator/quorum/tally"},
 	{"coordinator/route"},
 	{"coordinator/command"},
@@ -171,7 +172,7 @@ var outside = []string{"cmd/internal/test/blackbox", "cmd/internal/test/gray", "
 var pure = []string{
 	"resp/backup/policy", "cmd/internal/node/console/ringchart", "cmd/internal/node/status/report",
 	"resp/commands/geo", "storage/hyperloglog", "storage/rdb", "coordinator/command/spec",
-	"storage/stream", "coordinator/commitpoint", "coordinator/leadership", "coordinator/plan", "coordinator/quorum/tally", "coordinator/strict", "coordinator/txn/locktable", "coordinator/txn/receipt", "coordinator/waitq",
+	"storage/stream", "coordinator/commitpoint", "coordinator/leadership", "coordinator/plan", "coordinator/quorum/get", "coordinator/quorum/tally", "coordinator/strict", "coordinator/txn/locktable", "coordinator/txn/receipt", "coordinator/waitq",
 	"resp/acl", "resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "coordinator/command/proto", "resp/script/scriptstore",
 	"ring", "ring/clustertime", "ring/fencing", "ring/paxos", "storage/codec", "storage/fulldisk", "storage/listpos", "storage/rowkey", "storage/version",
 	"storage/version/hlc", "storage/version/sorted", "storage/version/vclock", "storage/version/zset",
