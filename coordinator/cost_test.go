@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -42,10 +43,12 @@ type growth struct {
 	runs   int // through each node. The cheapest counts: the first may build an index. 0: one run in all
 	// onlyAllocations: what is read and copied depends on whether the key fits into the cache.
 	onlyAllocations bool
+	byLimit         bool // only a limit or count keeps the command from using the whole key
 }
 
 var growths = map[string]growth{
 	"constant": {factor: 4, runs: 2},
+	"limited":  {factor: 4, runs: 2, byLimit: true},
 	"once":     {factor: 4},
 	"linear":   {factor: 250, onlyAllocations: true},
 }
@@ -137,6 +140,7 @@ func newCostKeys(c *meteredCluster, size int) *costKeys {
 	scored := func(i int) string { return fmt.Sprint(int64(i)<<30, " ", costMember(i)) }
 	k.fill("HSET $hash", size, func(i int) string { return costMember(i) + " 1" })
 	k.fill("SADD $set", size, costMember)
+	k.fill("SADD @set", size, costMember)
 	k.fill("RPUSH $list", size, costMember)
 	k.fill("RPUSH $log", size, costMember)
 	k.fill("ZADD $zset", size, scored)
@@ -273,6 +277,49 @@ func TestEveryCommandHasCostCase(t *testing.T) {
 	for _, cmd := range table.Rows {
 		if !cmd.Internal && !slices.Contains(covered, cmd.Name) {
 			t.Errorf("%s has no case in testdata/cost.txt", cmd.Name)
+		}
+	}
+}
+
+// limitWords are the keywords with which a client bounds a command's work.
+var limitWords = []string{"LIMIT", "COUNT", "ANY", "MAXLEN", "RANK", "SAMPLES"}
+
+// limitsIn returns the limits in a command's syntax: their keywords, and "" for a count without one.
+func limitsIn(syntax []spec.Argument) (limits []string) {
+	for _, a := range syntax {
+		switch {
+		case slices.Contains(limitWords, a.Token):
+			limits = append(limits, a.Token)
+		case a.Token == "" && a.Name == "count" && a.Type == "integer":
+			limits = append(limits, "")
+		default:
+			limits = append(limits, limitsIn(a.Arguments)...)
+		}
+	}
+	return limits
+}
+
+func TestEveryLimitHasCostCase(t *testing.T) {
+	t.Parallel()
+	table, err := catalog.NewTable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	covered := map[string][]string{}
+	for _, c := range readCostCases(t) {
+		if cmd := table.Find(argsOf(c.command)); cmd != nil && c.byLimit {
+			covered[cmd.Name] = slices.Concat(covered[cmd.Name], strings.Fields(c.command), []string{""})
+		}
+	}
+	for _, cmd := range table.Rows {
+		syntax, err := spec.ParseSyntax(cmd.Syntax, len(cmd.Keys))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, limit := range limitsIn(syntax) {
+			if !slices.Contains(covered[cmd.Name], limit) {
+				t.Errorf("%s has no case for its %s under [limited] in testdata/cost.txt", cmd.Name, cmp.Or(limit, "count"))
+			}
 		}
 	}
 }

@@ -131,7 +131,7 @@ type Command struct {
 	// Internal marks a command that only nodes send. Its spec has only a name and an arity, and its
 	// key is the first argument. Only internal commands set the rest of this group.
 	Internal           bool
-	ReturnsCell        bool // it replies with a copy of the cell, or fails with [ErrLargeCopy]
+	ReturnsCell        bool // it replies with a copy of the cell or of a slice, or fails with [ErrLargeCopy]
 	ReadsMonotonically bool // no later read may see less of the key
 	ChecksWatch        bool // its failure aborts the transaction
 	StoresCommitted    bool // it stores a write of a transaction that has committed

@@ -90,7 +90,11 @@ func (a *CrossSlot) Run(read []Reply, now int64) (Reply, error) {
 func (a *CrossSlot) RunAgain(found []Reply) (Reply, error) {
 	found = a.Lookups.Resolve(found)
 	for i, f := range a.fetches {
-		if err := a.setCopy(f.key, &found[i]); err != nil {
+		set := a.setCopy
+		if f.isSlice {
+			set = a.setSlice
+		}
+		if err := set(f.key, &found[i]); err != nil {
 			return Reply{}, err
 		}
 	}

@@ -18,12 +18,13 @@ import (
 // The internal commands: steps of client commands that nodes send to each other. Clients cannot
 // send them. Their names and arguments are part of the peer protocol, and must not change.
 const (
-	// Steps of cross-slot commands (crossslot.go, partialcopy.go).
-	Cell    = "dynaring.cell"
-	Summary = "dynaring.outline"
-	Probe   = "dynaring.probe"
-	Select  = "dynaring.select"
-	Change  = "dynaring.change"
+	// Steps of cross-slot commands (crossslot.go, partialcopy.go, slice.go).
+	Cell      = "dynaring.cell"
+	Summary   = "dynaring.outline"
+	Probe     = "dynaring.probe"
+	Select    = "dynaring.select"
+	ReadSlice = "dynaring.slice"
+	Change    = "dynaring.change"
 
 	// Steps of the commands that have an intent (intent.go).
 	Inspect = "dynaring.inspect"
@@ -72,6 +73,10 @@ var internalCommands = []Command{
 	{
 		Spec: spec.Spec{Name: Select, Arity: -4}, Internal: true,
 		Needs: selectProjection, Parse: parseSelect, Handler: selectMembers,
+	},
+	{
+		Spec: spec.Spec{Name: ReadSlice, Arity: 5}, Internal: true,
+		Needs: sliceProjection, NeedsBytes: NoBytes, ReturnsCell: true, Parse: parseReadSlice, Handler: readSlice,
 	},
 	{
 		Spec: spec.Spec{Name: Change, Arity: -4}, Internal: true,

@@ -23,6 +23,7 @@ type MultiKey struct {
 	Lookups Lookups
 	copies  []keyCopy  // parallel to txs in a CrossSlot; nil otherwise
 	fetches []keyFetch // further reads that the handler needs before it can finish
+	prefix  int        // how far [MultiKey.FindCommon] has come in earlier runs of the handler
 }
 
 // Key returns the Tx of the n-th key argument. A repeated key has the same Tx each time.
@@ -157,6 +158,10 @@ func (s *MultiKey) Err() error {
 	}
 	return nil
 }
+
+// IsReady reports whether the handler has all that it has tried to load. If not, a key has failed or more has to be read,
+// and the handler must return without a reply or a change.
+func (s *MultiKey) IsReady() bool { return s.Err() == nil && len(s.fetches) == 0 }
 
 // Repeats reports whether the n-th key is one that the command has named before.
 func (s *MultiKey) Repeats(n int) bool { return slices.Contains(s.index[:n], s.index[n]) }

@@ -1,6 +1,10 @@
 package command
 
-import "github.com/dynaring/dynaring/storage/version"
+import (
+	"slices"
+
+	"github.com/dynaring/dynaring/storage/version"
+)
 
 // This file loads the operands of an intersection or a difference. One operand, the driver,
 // contains every member of the result: the smallest, or the first. A much larger operand is
@@ -13,6 +17,14 @@ const (
 	// maxProbeBytes limits the size of a driver that is used for probing, because its members
 	// may have to go to another node in one request.
 	maxProbeBytes = 16 << 20
+)
+
+// The prefixes of [MultiKey.FindCommon] begin at minPrefix members, and grow by the factor prefixGrowth. The driver is at
+// least prefixRatio times as long as any of them.
+const (
+	minPrefix    = 16
+	prefixGrowth = 4
+	prefixRatio  = 4 * probeRatio
 )
 
 // loader is a [CellAccess] that can load more of its key on demand ([version.Projection.Lazy]).
@@ -42,29 +54,87 @@ type Operand struct {
 
 // Operands loads the keys from the n-th on as operands. driver picks the driver by the
 // operands' sizes; it is nil for a union. With scored, operands may be sorted sets. ready is
-// false if a key has failed or more has to be read: the handler must then return without a
-// reply or a change.
+// [MultiKey.IsReady].
 func (s *MultiKey) Operands(n int, driver func(sizes []int) int, scored bool) (sets []Operand, ready bool) {
-	view := func(i int) version.View {
-		tx := s.Key(n + i)
-		if k, _ := tx.Kind(); scored && k != version.Set {
-			return tx.Collection(version.SortedSet)
-		}
-		return tx.Collection(version.Set)
-	}
-	sizes := make([]int, s.Keys()-n)
-	for i := range sizes {
-		if sizes[i] = view(i).Len(); s.copies != nil {
-			sizes[i] = s.copies[s.index[n+i]].size
-		}
-	}
-	if driver != nil && s.Err() == nil {
+	sizes := s.operandSizes(n, scored)
+	if driver != nil && s.IsReady() {
 		s.loadOperands(n, driver(sizes), sizes)
 	}
 	for i, size := range sizes {
-		sets = append(sets, Operand{view(i), size})
+		sets = append(sets, Operand{s.Key(n + i).operand(scored), size})
 	}
-	return sets, s.Err() == nil && len(s.fetches) == 0
+	return sets, s.IsReady()
+}
+
+// operand returns the key's set or, with scored, its sorted set. Any other type fails the command.
+func (tx *Tx) operand(scored bool) version.View {
+	if k, _ := tx.Kind(); scored && k != version.Set {
+		return tx.Collection(version.SortedSet)
+	}
+	return tx.Collection(version.Set)
+}
+
+// operandSizes checks the types of the keys from the n-th on, and returns their sizes.
+func (s *MultiKey) operandSizes(n int, scored bool) []int {
+	sizes := make([]int, s.Keys()-n)
+	for i := range sizes {
+		if sizes[i] = s.Key(n + i).operand(scored).Len(); s.copies != nil {
+			sizes[i] = s.copies[s.index[n+i]].size
+		}
+	}
+	return sizes
+}
+
+// FindCommon reports whether it has found so many members that all keys have. It probes the keys for ever longer prefixes
+// of the smallest, and gives up while that has cost less than loading them would. So after false the handler goes on with
+// [MultiKey.Operands].
+func (s *MultiKey) FindCommon(members int64, scored bool) bool {
+	sizes := s.operandSizes(0, scored)
+	size := slices.Min(sizes)
+	if members > int64(size) {
+		return false
+	}
+	driver := slices.Index(sizes, size)
+	memberBytes := max(1, s.Key(driver).cell.Size()/size)
+	longest := min(size/prefixRatio, maxProbeBytes/memberBytes)
+	for s.prefix = max(s.prefix, minPrefix, 2*int(members)); s.prefix <= longest && s.IsReady(); s.prefix *= prefixGrowth {
+		common := s.commonInPrefix(driver, scored)
+		if !s.IsReady() {
+			return false
+		}
+		if int64(common) >= members {
+			return true
+		}
+		s.dropParts()
+	}
+	return false
+}
+
+// commonInPrefix returns how many of the driver's first members all other keys have too.
+func (s *MultiKey) commonInPrefix(driver int, scored bool) int {
+	names := s.Slice(driver, Slice{Count: s.prefix})
+	if len(names) == 0 {
+		return 0
+	}
+	common := slices.Clone(names)
+	for n := range s.Keys() {
+		if tx := s.Key(n); tx != s.Key(driver) && !s.Repeats(n) {
+			tx.probe(names)
+			v := tx.operand(scored)
+			common = slices.DeleteFunc(common, func(name []byte) bool {
+				_, known := v.Get(name)
+				return !known
+			})
+		}
+	}
+	return len(common)
+}
+
+// probe loads those members of the key that have one of some names.
+func (tx *Tx) probe(names [][]byte) {
+	if k, ok := tx.Kind(); ok && len(names) > 0 {
+		tx.Load(version.Projection{Kind: k, Names: names})
+	}
 }
 
 // loadOperands loads the driver. Each other operand is loaded too, or probed for the driver's
@@ -85,7 +155,7 @@ func (s *MultiKey) loadOperands(n, driver int, sizes []int) {
 			tx.Load(version.Projection{})
 		}
 	}
-	if len(probed) == 0 || len(s.fetches) > 0 || s.Err() != nil {
+	if len(probed) == 0 || !s.IsReady() {
 		return
 	}
 	var names [][]byte
@@ -93,9 +163,7 @@ func (s *MultiKey) loadOperands(n, driver int, sizes []int) {
 		names = append(names, name)
 	}
 	for _, tx := range probed {
-		if k, ok := tx.Kind(); ok && len(names) > 0 {
-			tx.Load(version.Projection{Kind: k, Names: names})
-		}
+		tx.probe(names)
 	}
 }
 

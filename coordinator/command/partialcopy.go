@@ -24,14 +24,17 @@ const maxSummaryBytes = 64 << 10
 
 // keyCopy describes the copy of a key.
 type keyCopy struct {
-	size     int  // elements at the first read; fixed, so that every run picks the same driver
-	complete bool // the cell has all that the handler needs; otherwise it is a summary
+	size     int      // elements at the first read; fixed, so that every run picks the same driver
+	complete bool     // the cell has all that the handler needs; otherwise it is a summary
+	summary  *Tx      // the last one; nil: the key has been read whole at once
+	slice    [][]byte // see [MultiKey.Slice]; nil: none has been read
 }
 
 // keyFetch is a request that reads more of a key.
 type keyFetch struct {
 	Request
-	key int
+	key     int
+	isSlice bool
 }
 
 // firstRead returns the command for the first read of a key.
@@ -39,6 +42,8 @@ func (a *CrossSlot) firstRead(key int) [][]byte {
 	c, name := &a.call, Cell
 	replaced, alsoRead := a.replacedKey(c.Command)
 	switch {
+	case c.Limited:
+		name = Summary
 	case len(a.keys) == 1 || key == replaced && alsoRead:
 	case key == a.sourceKey(c.Command):
 		return append([][]byte{[]byte(Select), a.keys[key].Key}, c.Args...)
@@ -64,8 +69,19 @@ func (a *CrossSlot) setCopy(key int, read *Reply) (err error) {
 	if end := tx.cell.End(); end > 0 && a.call.Expiry.IsZero() {
 		tx.Now = min(tx.Now, end-1)
 	}
-	a.txs[key] = tx
+	if a.txs[key] = tx; !a.copies[key].complete {
+		a.copies[key].summary = new(tx)
+	}
 	return cmp.Or(err, a.call.checkExpiries(tx.cell, tx.Now))
+}
+
+// dropParts turns the copies of large keys back into summaries, so that other parts can be loaded.
+func (s *MultiKey) dropParts() {
+	for key := range s.copies {
+		if c := &s.copies[key]; c.summary != nil {
+			s.txs[key], c.complete, c.slice = *c.summary, false, nil
+		}
+	}
 }
 
 // Load implements loader.
@@ -78,7 +94,7 @@ func (l *deferredWrite) Load(part version.Projection) error {
 	if !part.IsWhole() {
 		args = append([][]byte{[]byte(Probe), k.Key, {byte(part.Kind)}}, part.Names...)
 	}
-	l.a.fetches = append(l.a.fetches, keyFetch{Request{k.DB, args}, l.key})
+	l.a.fetches = append(l.a.fetches, keyFetch{Request: Request{k.DB, args}, key: l.key})
 	return nil
 }
 

@@ -3,6 +3,7 @@ package collection
 import (
 	"bytes"
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/dynaring/dynaring/replica/collection/overlay"
@@ -108,12 +109,16 @@ func (o *order) runQueries(p *version.Projection) (result *version.QueryResult, 
 			named, ranges = append(named, *m), p.Around.Ranges(center.Score)
 		}
 	}
+	wanted := cmp.Or(p.MaxMatches, math.MaxInt)
 	for _, a := range ranges {
-		found, err := o.membersInRange(a)
+		found, err := o.membersInRange(a, wanted)
 		if err != nil {
 			return nil, nil, err
 		}
 		result.Ranges = append(result.Ranges, found)
+		if wanted -= len(found.Members); wanted <= 0 {
+			break
+		}
 	}
 	return result, named, nil
 }
@@ -187,8 +192,8 @@ func (o *order) rankOf(position []byte) (n int, err error) {
 	return n, err
 }
 
-// membersInRange returns the members between two bounds, or their number.
-func (o *order) membersInRange(a zset.Range) (f zset.RangeResult, err error) {
+// membersInRange returns the members between two bounds, or their number. It may stop at the wanted number of members.
+func (o *order) membersInRange(a zset.Range, wanted int) (f zset.RangeResult, err error) {
 	f.Range = a
 	var first zset.Member
 	if a.ByName && o.Head.NumMembers() > 0 {
@@ -212,8 +217,13 @@ func (o *order) membersInRange(a zset.Range) (f zset.RangeResult, err error) {
 			skip--
 			return true
 		}
+		if a.Matches != nil {
+			if m, _ := zset.ParsePosition(position); !a.Matches(m.Score) {
+				return true
+			}
+		}
 		f.Members = append(f.Members, memberAt(position))
-		return o.held.add(len(position)) && (a.Limit == 0 || len(f.Members) < a.Limit)
+		return o.held.add(len(position)) && len(f.Members) < wanted && (a.Limit == 0 || len(f.Members) < a.Limit)
 	})
 	return f, cmp.Or(err, o.held.err)
 }

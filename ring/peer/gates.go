@@ -8,4 +8,5 @@ package peer
 const (
 	VersionConditionalWrites Version = 11 // IFCONTEXT, KEEPTTL and an empty CONTEXT in DPUT and DDEL
 	VersionStrictKeys        Version = 11 // the setting strict-prefixes, KindStrictBarrier, and all that enforces strict keys
+	VersionSlices            Version = 11 // the internal command dynaring.slice
 )

@@ -42,6 +42,8 @@ type Projection struct {
 	// These select members of a sorted set by score or name.
 	Ranges []zset.Range
 	Around *zset.RangesAround
+	// MaxMatches ends the search once the ranges, in their order, have yielded so many members; 0: no limit.
+	MaxMatches int
 	// RankOf asks for the rank of a member.
 	RankOf []byte
 

@@ -66,6 +66,7 @@ func TestExternalCommandsAnswerAsUsual(t *testing.T) {
 		"SORT list BY nosort DESC", "SORT a BY nosort DESC LIMIT 0 300", "SORT a BY {w}* GET # GET {w}* GET {w}*->f LIMIT 0 600",
 		"SORT list BY {w}* ALPHA DESC", "SORT list LIMIT 9000 1", "SORT list LIMIT 1 0", "SORT words", "SORT h",
 		"SORT wide ALPHA DESC LIMIT 8 10", "SORT wide BY none* ALPHA LIMIT 163 10",
+		"SORT wide BY nosort DESC LIMIT 3 20", "SORT wide BY nosort LIMIT 165 -1",
 	} {
 		got, err := c.Do(t.Context(), argsOf(line)...).Slice()
 		want, wantErr := c.Eval(t.Context(), "return redis.pcall(unpack(ARGV))", nil, argsOf(line)...).Slice()

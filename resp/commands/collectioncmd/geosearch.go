@@ -24,7 +24,7 @@ var geoSearchCommands = []command.Command{
 				"count=[COUNT count:int [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]",
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Find members in a circle or box", Cost: spec.PerItem,
-			CostNote: "here the members in and near the area",
+			CostNote: "here the members in and near the area, or with ANY those up to the last match",
 		},
 		Kind: version.SortedSet, Needs: geoSearchProjection, Handler: geoSearch,
 	},
@@ -306,6 +306,30 @@ func (s *geoQuery) scoreRanges() (all []zset.Range) {
 	return all
 }
 
+// rangesToLoad is scoreRanges for the projection. With ANY it has only the members in the area, so that the load can count them.
+func (s *geoQuery) rangesToLoad() []zset.Range {
+	all := s.scoreRanges()
+	if !s.any {
+		return all
+	}
+	area := s.area(s.center)
+	for i := range all {
+		all[i].Matches = func(score float64) bool {
+			_, ok := area.Distance(geo.At(score))
+			return ok
+		}
+	}
+	return all
+}
+
+// maxMatches returns after how many members in the area the search ends; 0: it needs all.
+func (s *geoQuery) maxMatches() int {
+	if !s.any {
+		return 0
+	}
+	return findLimit(s.count)
+}
+
 // geoSearchProjection loads the members in the score ranges of a search.
 func geoSearchProjection(c *command.Call) version.Projection {
 	var member []byte
@@ -318,15 +342,15 @@ func geoSearchProjection(c *command.Call) version.Projection {
 			return nil
 		}
 		s.center = geo.At(score)
-		return s.scoreRanges()
+		return s.rangesToLoad()
 	}
 	switch {
 	case s.from == fromMember:
-		return version.Projection{Around: &zset.RangesAround{Name: member, Ranges: around}}
+		return version.Projection{Around: &zset.RangesAround{Name: member, Ranges: around}, MaxMatches: s.maxMatches()}
 	case err != nil:
 		return version.Projection{Head: true}
 	}
-	return version.Projection{Ranges: s.scoreRanges()}
+	return version.Projection{Ranges: s.rangesToLoad(), MaxMatches: s.maxMatches()}
 }
 
 // nearby is a member in the area.

@@ -52,7 +52,7 @@ var setAlgebraCommands = []command.Command{
 			Syntax:  "numkeys:int key... [LIMIT limit:int]",
 			Keys:    spec.Keys{spec.CountedKeys(1, "RO access")},
 			Summary: "Count the members common to all sets", Cost: spec.ValueSize,
-			CostNote: "much larger sets are only probed for the members of the smallest",
+			CostNote: "much larger sets are only probed for the members of the smallest, and LIMIT ends the search",
 		},
 		Kind: version.Set, LoadsOperands: true, Parse: parseSInterCard, MultiHandler: sInterCard,
 	},
@@ -248,10 +248,14 @@ func parseSInterCard(c *command.Call) error {
 			return errLimit
 		}
 	}
+	c.Limited = c.Amount > 0
 	return nil
 }
 
 func sInterCard(s *command.MultiKey, c *command.Call) (command.Reply, error) {
+	if c.Limited && s.FindCommon(c.Amount, false) {
+		return command.Int(c.Amount), nil
+	}
 	names, ready := setMembers(s, 0, intersection)
 	if !ready {
 		return command.Reply{}, nil

@@ -27,6 +27,7 @@ var sortCommands = []command.Command{
 				spec.UnknownKeys(sortDestination, "OW update"),
 			},
 			Summary: "Order a list, set or sorted set, and maybe store it", Cost: spec.ValueSize,
+			CostNote: "LIMIT bounds it if BY leaves a list or sorted set unsorted",
 		},
 		Class: command.RMW, NeedsAll: true, Replaces: command.LastKey, UndeclaredKeys: sortReadsOtherKeys, Parse: parseSort,
 		MultiHandler: sortKey, Event: command.EventNamed("sortstore"), ExternalHandler: sortExternally,
@@ -39,6 +40,7 @@ var sortCommands = []command.Command{
 				"order=[ASC | DESC] [sorting=ALPHA]",
 			Keys:    spec.Keys{spec.Key(1, "RO access"), spec.UnknownKeys(nil, "RO access")},
 			Summary: "SORT without STORE", Cost: spec.ValueSize,
+			CostNote: "LIMIT bounds it if BY leaves a list or sorted set unsorted",
 		},
 		NeedsAll: true, UndeclaredKeys: sortReadsOtherKeys, Parse: parseSort, MultiHandler: sortKey,
 		ExternalHandler: sortExternally,
@@ -68,6 +70,7 @@ func parseSort(c *command.Call) error {
 	if o.denied != "" && c.Env.Cluster {
 		return o.denied
 	}
+	_, c.Limited = o.slice()
 	return err
 }
 
@@ -120,6 +123,15 @@ func (o *sortArgs) addBy(pattern, key []byte) {
 	}
 }
 
+// slice returns the part of a list or sorted set that the reply has. ok is false if it depends on all elements.
+func (o *sortArgs) slice() (s command.Slice, ok bool) {
+	s = command.Slice{Skip: int(min(max(o.from, 0), command.MaxSliced)), Count: command.MaxSliced, Back: o.desc}
+	if o.count >= 0 {
+		s.Count = int(min(o.count, command.MaxSliced))
+	}
+	return s, o.noSort && (o.from > 0 || o.count >= 0)
+}
+
 // orderSet adapts the arguments to a set, which has no order that could be kept. Redis sorts it
 // alphabetically then in scripts and for STORE, and promises no order otherwise.
 func (o *sortArgs) orderSet() {
@@ -140,25 +152,12 @@ func staysInSlot(pattern, key []byte) bool {
 // is run again ([command.Lookups]).
 func sortKey(s *command.MultiKey, c *command.Call) (command.Reply, error) {
 	o, _ := parseSortArgs(c.Args) // validated by Parse
-	elements, err := sortableElements(s.Key(0))
-	if err != nil {
+	elements, err := o.elements(s, c.Limited)
+	if err != nil || !s.IsReady() || s.Lookups.Pending() {
 		return command.Reply{}, err
 	}
-	if k, _ := s.Key(0).Kind(); k == version.Set {
-		o.orderSet()
-	} else if o.noSort && o.desc {
-		slices.Reverse(elements)
-	}
-	if !o.noSort {
-		if err := o.sort(s, elements); err != nil {
-			return command.Reply{}, err
-		}
-	}
-	if s.Lookups.Pending() {
-		return command.Reply{}, nil
-	}
 	var list []command.Reply
-	for _, e := range o.applyLimit(elements) {
+	for _, e := range elements {
 		if o.get == nil {
 			list = append(list, command.Bulk(e))
 		}
@@ -175,22 +174,43 @@ func sortKey(s *command.MultiKey, c *command.Call) (command.Reply, error) {
 	return s.Key(0).BoundedReply(command.Array(list...)), nil
 }
 
-// sortableElements returns the elements of a list, set or sorted set, in the collection's
-// order.
-func sortableElements(tx *command.Tx) (all [][]byte, err error) {
+// elements returns the elements that LIMIT wants, in the order of the reply. isLimited is [command.Call.Limited].
+func (o *sortArgs) elements(s *command.MultiKey, isLimited bool) ([][]byte, error) {
+	tx := s.Key(0)
 	k, ok := tx.Kind()
 	switch {
 	case !ok:
 		return nil, nil
-	case k != version.List && k != version.Set && k != version.SortedSet:
+	case k == version.Set:
+		o.orderSet()
+	case k != version.List && k != version.SortedSet:
 		return nil, command.ErrWrongType
 	}
+	if part, isSlice := o.slice(); isLimited && isSlice {
+		return s.Slice(0, part), nil
+	} else if isLimited {
+		tx.Load(version.Projection{})
+	}
+	all := sortableElements(tx, k)
+	if !o.noSort {
+		if err := o.sort(s, all); err != nil {
+			return nil, err
+		}
+	} else if o.desc {
+		slices.Reverse(all)
+	}
+	return o.applyLimit(all), nil
+}
+
+// sortableElements returns the elements of a list, set or sorted set, in the collection's
+// order.
+func sortableElements(tx *command.Tx, k version.Kind) (all [][]byte) {
 	if k == version.SortedSet {
 		m := tx.View().Members()
 		for i := range m.Len() {
 			all = append(all, m.At(i).Name)
 		}
-		return all, nil
+		return all
 	}
 	for name, value := range tx.View().All() {
 		if k == version.Set {
@@ -198,7 +218,7 @@ func sortableElements(tx *command.Tx) (all [][]byte, err error) {
 		}
 		all = append(all, value)
 	}
-	return all, nil
+	return all
 }
 
 // applyLimit returns the elements that LIMIT wants.

@@ -49,11 +49,12 @@ func sortExternally(env *command.Env, req command.Request, x command.External) (
 	if err != nil {
 		return nil, err
 	}
-	read := readRequest(req.DB, "lrange", key, []byte("0"), []byte("-1"))
+	var read command.Request
 	switch kind, _ := version.KindNamed(string(found[0].Bytes())); kind {
 	case version.List:
+		read = s.takeRange("lrange", key)
 	case version.SortedSet:
-		read.Args[0] = []byte("zrange")
+		read = s.takeRange("zrange", key)
 	case version.Set:
 		read = readRequest(req.DB, "smembers", key)
 		s.orderSet()
@@ -70,6 +71,15 @@ func sortExternally(env *command.Env, req command.Request, x command.External) (
 		err = s.mergeRuns()
 	}
 	return s.out, err
+}
+
+// takeRange returns the command that reads a list or sorted set by rank. If that can apply LIMIT, the sort no longer does.
+func (s *externalSort) takeRange(name string, key []byte) command.Request {
+	ranks := version.Ranks{From: 0, To: -1}
+	if part, ok := s.slice(); ok && part.Count > 0 {
+		ranks, s.from, s.count = part.Ranks(), 0, -1
+	}
+	return readRequest(s.db, name, key, strconv.AppendInt(nil, int64(ranks.From), 10), strconv.AppendInt(nil, int64(ranks.To), 10))
 }
 
 // makeRuns cuts the elements into sorted runs. If they are not to be sorted, an element's

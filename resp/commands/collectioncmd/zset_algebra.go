@@ -65,9 +65,9 @@ var zSetAlgebraCommands = []command.Command{
 			Syntax:  "numkeys:int key... [LIMIT limit:int]",
 			Keys:    spec.Keys{spec.CountedKeys(1, "RO access")},
 			Summary: "Count the members common to all sets", Cost: spec.ValueSize,
-			CostNote: "much larger sets are only probed for the members of the smallest",
+			CostNote: "much larger sets are only probed for the members of the smallest, and LIMIT ends the search",
 		},
-		Kind: version.SortedSet, LoadsOperands: true, Parse: parseZCombine, MultiHandler: zInterCard,
+		Kind: version.SortedSet, LoadsOperands: true, Parse: parseZInterCard, MultiHandler: zInterCard,
 	},
 	{
 		Spec: spec.Spec{
@@ -279,7 +279,19 @@ func zCombineInto(s *command.MultiKey, c *command.Call) (command.Reply, error) {
 	return storeMembers(s.Key(0), o.members(names, sets))
 }
 
+func parseZInterCard(c *command.Call) error {
+	if err := parseZCombine(c); err != nil {
+		return err
+	}
+	o, err := parseCombineArgs(c) // the handler reports the error
+	c.Amount, c.Limited = o.limit, err == nil && o.limit > 0
+	return nil
+}
+
 func zInterCard(s *command.MultiKey, c *command.Call) (command.Reply, error) {
+	if c.Limited && s.FindCommon(c.Amount, true) {
+		return command.Int(c.Amount), nil
+	}
 	o, names, sets, err := combineSortedSets(s, c, 0)
 	if sets == nil {
 		return command.Reply{}, err

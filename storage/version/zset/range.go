@@ -22,6 +22,9 @@ type Range struct {
 	Back        bool  // from the highest to the lowest
 	Skip, Limit int   // as OFFSET and LIMIT; a limit of 0: all
 	Count       bool  // only the number of members is needed
+	// Matches tells the load of a large set which scores the command has a use for; nil: all. The command has to
+	// check them again, since a small set is loaded whole. Such a range has no Skip, Limit or Count.
+	Matches func(score float64) bool
 }
 
 // RangesAround is a query whose ranges depend on the score of the member Name. It finds nothing if
@@ -38,7 +41,7 @@ type RangeResult struct {
 	N       int
 }
 
-// Equal reports whether two ranges are the same query.
+// Equal reports whether two ranges of one projection are the same query. It cannot compare Matches.
 func (a *Range) Equal(b *Range) bool {
 	return a.From.equals(&b.From) && a.To.equals(&b.To) &&
 		a.ByName == b.ByName && a.Back == b.Back && a.Skip == b.Skip && a.Limit == b.Limit && a.Count == b.Count

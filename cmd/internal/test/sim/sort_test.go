@@ -25,9 +25,11 @@ func TestExternalSortSeesASnapshot(t *testing.T) {
 			}
 		})
 		for range 5 {
-			time.Sleep(10 * time.Millisecond)
-			if got := s.do("eu2", "SORT list BY nosort GET name:* LIMIT 0 1"); !strings.Contains(got, "found") {
-				t.Errorf("SORT answers %.100s", got)
+			for _, count := range []string{"26", "1"} { // the second reads only a slice
+				time.Sleep(5 * time.Millisecond)
+				if got := s.do("eu2", "SORT list BY nosort GET name:* LIMIT 0 "+count); !strings.Contains(got, "found") {
+					t.Errorf("SORT of %s elements answers %.100s", count, got)
+				}
 			}
 		}
 	})
