@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"slices"
 	"strconv"
 
@@ -20,6 +21,7 @@ type CrossSlot struct {
 	call    Call
 	now     int64 // Unix ms, from Run on
 	changes []deferredWrite
+	local   []*version.Cell // see NoteRead
 }
 
 // PlanCrossSlot parses a multi-key command for a cross-slot run.
@@ -41,10 +43,30 @@ func cellOf(tx *Tx, _ *Call) Reply {
 	if !tx.Exists() {
 		return Reply{}
 	}
-	if head, ok := tx.cell.AsHead(); ok {
-		return Bulk(head.Whole().Bytes())
+	cell := tx.cell
+	if head, ok := cell.AsHead(); ok {
+		cell = head.Whole()
 	}
-	return Bulk(tx.cell.Bytes())
+	if tx.access == nil { // a lane may go on to change its cell in place
+		tx.copied = cell
+	}
+	return Bulk(cell.Bytes())
+}
+
+// NoteRead takes a call of Reads or Wanted that has run. If this node has run it, its cell need not be decoded again.
+func (a *CrossSlot) NoteRead(c *Call) {
+	if c.tx.copied != nil {
+		a.local = append(a.local, c.tx.copied)
+	}
+}
+
+// decodeCopy returns the cell in a reply. The replies come in the order of their calls.
+func (a *CrossSlot) decodeCopy(encoded []byte) (cell *version.Cell, err error) {
+	if len(a.local) > 0 && len(encoded) > 0 && &a.local[0].Bytes()[0] == &encoded[0] {
+		cell, a.local = a.local[0], a.local[1:]
+		return cell, nil
+	}
+	return version.DecodeCell(bytes.Clone(encoded))
 }
 
 // deferredWrite is the [CellAccess] to a copy of a key. It records a change instead of applying

@@ -63,7 +63,7 @@ func (a *CrossSlot) setCopy(key int, read *Reply) (err error) {
 		a.copies[key].complete = false
 		tx.cell, err = version.DecodeCell(bytes.Clone(list[0].Bytes()))
 	default:
-		tx.cell, err = version.DecodeCell(bytes.Clone(read.Bytes()))
+		tx.cell, err = a.decodeCopy(read.Bytes())
 	}
 	// The slot's leader has found the key alive, and its clock decides. Only a new expiry needs the true time.
 	if end := tx.cell.End(); end > 0 && a.call.Expiry.IsZero() {

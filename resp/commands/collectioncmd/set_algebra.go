@@ -147,18 +147,24 @@ func moveMember(x *command.Composer) (reply command.Reply, err error) {
 }
 
 func inAll(sets []command.Operand) iter.Seq[[]byte] {
-	smallest := slices.MinFunc(sets, func(v, w command.Operand) int { return cmp.Compare(v.Len(), w.Len()) })
+	bySize := slices.Clone(sets)
+	slices.SortStableFunc(bySize, func(v, w command.Operand) int { return cmp.Compare(v.Len(), w.Len()) })
 	return func(yield func([]byte) bool) {
-		for name := range smallest.All() {
-			lacks := func(v command.Operand) bool {
-				_, known := v.Get(name)
-				return !known
-			}
-			if !slices.ContainsFunc(sets, lacks) && !yield(name) {
+		for name := range bySize[0].All() {
+			if allHave(bySize[1:], name) && !yield(name) {
 				return
 			}
 		}
 	}
+}
+
+func allHave(sets []command.Operand, name []byte) bool {
+	for i := range sets {
+		if _, known := sets[i].Get(name); !known {
+			return false
+		}
+	}
+	return true
 }
 
 func inAny(sets []command.Operand) iter.Seq[[]byte] {
