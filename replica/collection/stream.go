@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"iter"
+	"slices"
 
 	"github.com/dynaring/dynaring/replica/collection/secondary"
 	"github.com/dynaring/dynaring/storage/version"
@@ -17,7 +18,8 @@ import (
 type dryRun struct {
 	*Loader
 	budget *loadBudget
-	read   []version.Field
+	read   []*version.Field // they are copied once, when their number is known
+	room   [8]*version.Field
 	err    error
 
 	countsLookups bool // see [version.Projection.Defers]
@@ -32,6 +34,7 @@ var _ version.IndexSource = (*dryRun)(nil)
 // loadByDryRun returns the head with all fields that p's dry run reads.
 func (l *Loader) loadByDryRun(p *version.Projection) (version.Head, error) {
 	d := &dryRun{Loader: l, budget: budgetOf(p), countsLookups: p.Defers}
+	d.read = d.room[:0]
 	v, ok := l.Head.View(l.Now)
 	if !ok && p.IgnoresExpiry {
 		v, ok = l.Head.View(0)
@@ -42,7 +45,11 @@ func (l *Loader) loadByDryRun(p *version.Projection) (version.Head, error) {
 	if d.err != nil {
 		return version.Head{}, d.err
 	}
-	found := l.Head.With(version.Sorted(d.read))
+	fields := slices.Grow([]version.Field(nil), len(d.read))
+	for _, f := range d.read {
+		fields = append(fields, *f)
+	}
+	found := l.Head.With(version.Sorted(fields))
 	if d.result != nil {
 		found = found.WithResult(d.result)
 	}
@@ -76,7 +83,7 @@ func (d *dryRun) mayReadRows() bool {
 
 func (d *dryRun) recordField(f *version.Field) *version.Field {
 	if f != nil {
-		d.read = append(d.read, *f)
+		d.read = append(d.read, f)
 	}
 	return f
 }
@@ -91,7 +98,10 @@ func (d *dryRun) Walk(from, to []byte, back bool, fn func(*version.Field) bool) 
 		return
 	}
 	fields, err := d.walkFields(stretch{from: d.rowAt(from), to: d.rowAt(to), back: back}, d.budget, fn)
-	d.read, d.err = append(d.read, fields...), cmp.Or(d.err, err) // fn may have met an error of its own
+	for i := range fields {
+		d.recordField(&fields[i])
+	}
+	d.err = cmp.Or(d.err, err) // fn may have met an error of its own
 }
 
 // Counts implements [version.IndexSource].

@@ -69,7 +69,18 @@ func HashOf(name []byte) uint64 { return xxhash.Sum64(name) }
 // Sorted sorts fields in place, and removes duplicates.
 func Sorted(fields []Field) []Field {
 	slices.SortFunc(fields, func(f, g Field) int { return compareFields(&f, &g) })
-	return slices.CompactFunc(fields, func(f, g Field) bool { return compareFields(&f, &g) == 0 })
+	return withoutDuplicates(fields)
+}
+
+// withoutDuplicates compacts sorted fields in place. It changes nothing if there is no duplicate, as nearly always, and
+// looks for one without copying each field as slices.CompactFunc does.
+func withoutDuplicates(fields []Field) []Field {
+	for i := 1; i < len(fields); i++ {
+		if f, g := &fields[i-1], &fields[i]; f.hash == g.hash && bytes.Equal(f.Name, g.Name) {
+			return slices.CompactFunc(fields, func(f, g Field) bool { return compareFields(&f, &g) == 0 })
+		}
+	}
+	return fields
 }
 
 // ofKind returns those fields that are of a kind.

@@ -75,9 +75,9 @@ func (h Head) Join(fields []Field) *Cell {
 // caller must load all stored fields that it names. Duplicates count once.
 func (h Head) With(fields []Field) Head {
 	next := h.clone()
-	fields = slices.CompactFunc(fields, func(f, g Field) bool { return compareFields(&f, &g) == 0 })
+	fields = withoutDuplicates(fields)
 	var headFields []Field
-	for i := range fields {
+	for i := 0; i < len(fields) && len(h.Fields) > 0; i++ {
 		if at, found := search(h.Fields, &fields[i]); found {
 			headFields = append(headFields, h.Fields[at])
 		}

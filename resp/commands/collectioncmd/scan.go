@@ -59,7 +59,11 @@ func scanCollection(tx *command.Tx, c *command.Call) command.Reply {
 		if err != nil {
 			return tx.Fail(err)
 		}
-		isSmall := v.Loaded().Len() == v.Len() && isPacked(v, c.Env)
+		loaded := v.Loaded().Len()
+		isSmall := loaded == v.Len() && isPacked(v, c.Env)
+		if o.pattern == nil {
+			list = make([]command.Reply, 0, 2*min(loaded, o.count))
+		}
 		found := func(name, value []byte) {
 			if o.pattern != nil && !command.Glob(o.pattern, name) {
 				return

@@ -128,7 +128,11 @@ func (s streamView) rangeReplies(i interval, back bool, count int64) (list []com
 	if count == 0 {
 		return nil
 	}
+	expected := max(1, min(count, int64(s.Loaded().Len())))
 	s.eachEntry(i.from, i.to, back, func(e entry) bool {
+		if list == nil {
+			list = make([]command.Reply, 0, expected)
+		}
 		list = append(list, e.reply())
 		return int64(len(list)) != count
 	})
