@@ -199,15 +199,19 @@ headline: servers build benchtool ## Commands and job queues beside Redis and Kv
 	$(COMPARE)
 	$(COMPARE) -half
 	$(COMPARE) -jobs 2000
-	$(COMPARE) -limiters
 	$(COMPARE) -unsynced
 	$(COMPARE) -network
 
+WITHIN ?= 10m
+CHOSEN_ROWS = $(if $(ROWS),-rows '$(ROWS)')
+requests: servers build benchtool ## Rank every kind of request (or the ROWS that match) beside Kvrocks and Redis, WITHIN (10m) a time, and write the tables to bin/requests.txt
+	$(COMPARE) -requests -within $(WITHIN) $(CHOSEN_ROWS) | tee bin/requests.txt
+
 # Commits are built without the compiler's profile, and so is this tree.
 OLD ?= $(shell grep '^[0-9a-f]' $(BLACKBOX)/testdata/previous)
-regress: benchtool ## Find where this tree (or NEW) is worse than the previous release (or OLD), each a binary or a commit; ONLY some cases
+regress: benchtool ## Find where this tree (or NEW) is worse than the previous release (or OLD), each a binary or a commit; ONLY some cases, with some ROWS
 	$(if $(NEW),,go build -o bin/dynaring-new ./cmd/dynaring)
-	bin/bench -regress -beside '$(OLD)' -binary '$(or $(NEW),bin/dynaring-new)' -only '$(ONLY)'
+	bin/bench -regress -beside '$(OLD)' -binary '$(or $(NEW),bin/dynaring-new)' -only '$(ONLY)' $(CHOSEN_ROWS)
 
 fastpaths: benchtool ## Measure what each fast path between nodes gains over its plain path (ONLY some): needs root, and four minutes
 	$(BUILD) -tags pebblegozstd,knobs -o bin/dynaring-knobs ./cmd/dynaring
@@ -219,7 +223,7 @@ pgo: build benchtool ## Renew cmd/dynaring/default.pgo, the profile by which the
 endurance: build benchtool ## Age keys for DURATION (30m) at a fixed RATE while nodes restart, join and leave, and two sites are cut; check results and costs, and draw bin/endurance.svg
 	bin/bench -markdown -endurance $(DURATION) $(addprefix -rate ,$(RATE)) -charts bin
 
-bench: headline ## All figures of docs/reference/performance.md, and the slow operations of the limits: about two hours
+bench: requests headline ## All figures of docs/reference/performance.md, and the slow operations of the limits: about two hours
 	bin/bench -latency -only dynaring
 	for data in '' -hashes; do for syncs in '' -unsynced; do bin/bench -uncached 16 -seconds 1.5 $$data $$syncs; done; done
 	bin/bench -sites -only latency

@@ -5,6 +5,7 @@
 // `make servers build benchtool` and run it from the root of the repository:
 //
 //	bin/bench -markdown                                 # the headline table
+//	bin/bench -requests -rows '^HGET' -profile DIR      # some kinds of request, with CPU profiles
 //	bin/bench -only dynaring -beside OLD -loads SET/16  # a change, against the program without it
 //	bin/bench -uncached 16 -loads GET -profile DIR      # data beyond the cache, with a CPU profile
 //	bin/bench -help                                     # the other measurements
@@ -19,6 +20,7 @@
 //	eviction    a bounded cache: its size, its rate and its hit rate
 //	sites       two sites, and the link between them
 //	pgo         the profile for the compiler
+//	suite       every kind of request, with its data, for compare and regress
 //	system      starts dynaring, Kvrocks and Redis
 //	load        generates requests, and times them
 //	measure     options, medians and tables

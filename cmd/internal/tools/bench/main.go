@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"regexp"
 	"strings"
 	"syscall"
 	"time"
@@ -49,11 +50,16 @@ func parseFlags(flags *flag.FlagSet, args []string) (m measurement, o measure.Op
 		o.Loads = strings.Split(s, ",")
 		return nil
 	})
+	flags.Func("rows", "with -requests or -regress: only the requests whose names match this regular `expression`", func(s string) (err error) {
+		o.Rows, err = regexp.Compile(s)
+		return err
+	})
+	flags.DurationVar(&o.Within, "within", 0, "with -requests: shorten the turns so that the run ends within this time")
 	flags.StringVar(&o.Only, "only", "", "measure only the systems or cases whose name contains this; ratios are to the first system")
 	flags.IntVar(&o.Rounds, "rounds", 0, "rounds; figures are medians over them (default: the measurement's own)")
 	seconds := flags.Float64("seconds", 0, "length of one turn (default: the measurement's own)")
 	flags.IntVar(&o.Clients, "clients", defaultClients, "connections of the load")
-	flags.IntVar(&o.Members, "nodes", 0, "a comparison gives dynaring so many nodes, from 3 to 9 (default 3)")
+	flags.IntVar(&o.Members, "nodes", 0, "a comparison gives dynaring so many nodes, from 3 to 9 (default 3, and with -requests also 5)")
 	flags.BoolVar(&o.Spread, "spread", false, "a comparison spreads the connections over dynaring's nodes, instead of using one")
 	flags.BoolVar(&o.Unsynced, "unsynced", false, "no system syncs a write before it answers; by default each puts it on two disks")
 	flags.IntVar(&o.Data.Times, "times", defaultData.Times, "with -uncached: the data are so many times the cache")
@@ -63,7 +69,7 @@ func parseFlags(flags *flag.FlagSet, args []string) (m measurement, o measure.Op
 	flags.StringVar(&o.Profiles, "profile", "", "a comparison also writes a CPU profile of each dynaring under each load to this `folder`")
 	flags.DurationVar(&o.Cut, "cut", 10*time.Minute, "with -sites: how long the link is cut before the sites catch up")
 	flags.BoolVar(&o.Markdown, "markdown", false, "print the tables as Markdown")
-	flags.IntVar(&o.Port, "port", defaultPort, "the first port to use; each system takes 60")
+	flags.IntVar(&o.Port, "port", defaultPort, "the first port to use; each system takes 70")
 	flags.StringVar(&o.Log, "log", "", "write the nodes' logs to this file")
 	chosen := defineMeasurements(flags, &o.Size)
 	if err := flags.Parse(args); err != nil {
@@ -82,6 +88,9 @@ func parseFlags(flags *flag.FlagSet, args []string) (m measurement, o measure.Op
 	m, err = chosen()
 	if err == nil && o.Data != defaultData && m.flag != "uncached" {
 		err = errors.New("-times, -value, -hashes and -disk need -uncached")
+	}
+	if err == nil && (o.Within != 0 && m.flag != "requests" || o.Rows != nil && m.flag != "requests" && m.flag != "regress") {
+		err = errors.New("-within needs -requests, and -rows needs -requests or -regress")
 	}
 	o.Rounds = cmp.Or(o.Rounds, m.pace.rounds)
 	o.Turn = cmp.Or(time.Duration(*seconds*float64(time.Second)), m.pace.turn)

@@ -19,6 +19,9 @@ func TestFlagsChooseOneMeasurement(t *testing.T) {
 		"-uncached 16 -hashes -disk":     "uncached: 3 turns of 600ms, size 16",
 		"-uncached 16 -value 0":          "must be positive",
 		"-disk":                          "need -uncached",
+		"-requests -rows GET -within 9m": "requests: 3 turns of 400ms",
+		"-requests -rows (":              "missing closing )",
+		"-rows GET":                      "-rows needs -requests",
 		"tail":                           `"tail" is not a flag`,
 	} {
 		flags := flag.NewFlagSet("bench", flag.ContinueOnError)

@@ -45,19 +45,16 @@ var (
 // measurements begin with the default.
 var measurements = []measurement{
 	{"headline", false, pace{5, 400 * time.Millisecond}, compare.Headline, "compare the rates of eight commands with Kvrocks and Redis (the default)"},
+	{"requests", false, pace{3, 400 * time.Millisecond}, compare.Requests, "rank every kind of request by its processor time, beside Kvrocks and Redis; see -rows and -within"},
 	{"half", false, medium, compare.HalfLoad, "compare p99.9 at half of each system's rate"},
 	{"jobs", true, medium, compare.Jobs, "compare how fast BullMQ and Sidekiq run so many `jobs`"},
-	{"limiters", false, pace{5, time.Second}, compare.Limiters, "compare a rate limiter's script, on one key and on many"},
 	{"network", false, pace{5, 500 * time.Millisecond}, compare.Network, "compare commands, a limiter and BullMQ with a round trip of 1 ms between the nodes, as root"},
 	{"counts", false, short, compare.Counts, "count the syncs, socket writes, wakeups, allocations and written bytes of a request"},
-	{"reads", false, short, compare.Reads, "compare GET at R = 1"},
 	{"durability", false, short, compare.Durability, "compare the durabilities one and always with interval"},
 	{"latency", false, short, compare.Latency, "compare the latency of a single connection"},
 	{"frozen", false, pace{3, 1500 * time.Millisecond}, compare.Frozen, "compare the latency beside a frozen node"},
 	{"uncached", true, pace{3, 600 * time.Millisecond}, compare.Uncached, "compare reads, writes and counters with a cache of so many `MiB`, and data that outgrow it"},
 	{"footprint", true, short, compare.Footprint, "compare the memory and the disk space for so many `keys`"},
-	{"scripts", false, short, compare.Scripts, "compare short scripts"},
-	{"tls", false, short, compare.TLS, "compare GET and SET over TLS with plain connections"},
 	{"fastpaths", false, pace{5, 400 * time.Millisecond}, compare.FastPaths, "compare each fast path with its plain path, as root; -binary needs the build tag knobs, and -only chooses paths"},
 	{"regress", false, pace{rounds: 4}, regress.Compare, "find where -binary is worse than the older -beside; each may be a commit, and -only a list"},
 

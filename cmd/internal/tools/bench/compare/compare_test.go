@@ -93,7 +93,7 @@ func TestPortThatIsTakenIsRefused(t *testing.T) {
 	t.Parallel()
 	l, port := listen(t)
 	defer l.Close()
-	_, err := system.Dynaring("dynaring", "true", nil).Start(t.Context(), measure.Options{Port: port, Dir: t.TempDir()})
+	_, err := system.Dynaring("dynaring", "true").Start(t.Context(), measure.Options{Port: port, Dir: t.TempDir()})
 	if !errors.Is(err, syscall.EADDRINUSE) {
 		t.Error(err)
 	}

@@ -12,9 +12,9 @@ import (
 // dynaring returns the binary that is measured, and those beside it, each with the given flags.
 // variant is appended to their names.
 func dynaring(o measure.Options, variant string, args ...string) []system.Spec {
-	specs := []system.Spec{system.Dynaring("dynaring"+variant, o.Binary, nil, args...)}
+	specs := []system.Spec{system.Dynaring("dynaring"+variant, o.Binary, args...)}
 	for _, binary := range o.Beside {
-		specs = append(specs, system.Dynaring("dynaring ("+binary+")"+variant, binary, nil, args...))
+		specs = append(specs, system.Dynaring("dynaring ("+binary+")"+variant, binary, args...))
 	}
 	return specs
 }
@@ -60,15 +60,6 @@ func Counts(ctx context.Context, o measure.Options) error {
 	}.print(ctx, o)
 }
 
-// Reads compares GET at R = 1 with GET at R = 2, and with the other systems.
-func Reads(ctx context.Context, o measure.Options) error {
-	return comparison{
-		systems: slices.Concat(withKvrocks(o), dynaring(o, ", R = 1", "--r", "1"), []system.Spec{system.ReplicatedRedis()}),
-		loads:   load.Both(load.Get),
-		figures: []figure{rate, cpu},
-	}.print(ctx, o)
-}
-
 // Durability compares the modes that sync a write before they answer with interval.
 func Durability(ctx context.Context, o measure.Options) error {
 	c := comparison{loads: load.Both(load.Set, load.Incr, load.LPush), figures: []figure{rate, p99}}
@@ -100,30 +91,4 @@ func Frozen(ctx context.Context, o measure.Options) error {
 		systems: withKvrocks(o), loads: basicLoads, freeze: true,
 		figures: []figure{p50, p999, longest, rate},
 	}.print(ctx, o)
-}
-
-// limiter is a rate limiter with a fixed window.
-const limiter = `local used = redis.call('INCRBY', KEYS[1], ARGV[1])
-if used == tonumber(ARGV[1]) then redis.call('PEXPIRE', KEYS[1], ARGV[2]) end
-return {used, redis.call('PTTL', KEYS[1])}`
-
-var hotLimiter, manyLimiters = limiterOn("limiter, one key", 1), limiterOn("limiter, many keys", 20_000)
-
-func limiterOn(name string, keys int) load.Request {
-	return load.NewScript(name, limiter, "1 limit:# 1 60000", load.NewRequest("SET", "SET limit:# 0 PX 60000", keys))
-}
-
-// Limiters compares a rate limiter's script, with clients at all nodes: on one hot key, and on many keys.
-func Limiters(ctx context.Context, o measure.Options) error {
-	o.Spread = true
-	return comparison{systems: withRedis(o), loads: []load.Load{hotLimiter.Singly(), manyLimiters.Singly(), manyLimiters.Pipelined()}, figures: []figure{rate, cpu}}.print(ctx, o)
-}
-
-// Scripts compares scripts of two commands: on one key, and on keys of two slots.
-func Scripts(ctx context.Context, o measure.Options) error {
-	oneKey := load.NewScript("EVALSHA of one key",
-		"redis.call('INCR', KEYS[1]) return redis.call('GET', KEYS[1])", "1 count:#", load.Incr)
-	twoKeys := load.NewScript("EVALSHA of two keys",
-		"redis.call('INCR', KEYS[1]) return redis.call('INCR', KEYS[2])", "2 count:# count:#", load.Incr)
-	return comparison{systems: usualSystems(o), loads: load.Both(oneKey, twoKeys), figures: []figure{rate, cpu}}.print(ctx, o)
 }

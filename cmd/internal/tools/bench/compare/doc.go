@@ -5,6 +5,6 @@
 // Work that a turn leaves behind, such as lagging replicas and compactions, must never fall into
 // another system's turn: the next turn waits for it, and it counts as the turn's processor time.
 //
-// comparisons.go, fastpaths.go, jobs.go and uncached.go say what is compared, turns.go takes the turns, and
-// tables.go prints the results.
+// comparisons.go, requests.go, fastpaths.go, jobs.go and uncached.go say what is compared, turns.go takes the
+// turns, and tables.go and ranking.go print the results.
 package compare

@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/test/netlab"
 	"github.com/dynaring/dynaring/cmd/internal/tools/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/tools/bench/measure"
+	"github.com/dynaring/dynaring/cmd/internal/tools/bench/suite"
 	"github.com/dynaring/dynaring/cmd/internal/tools/bench/system"
 )
 
@@ -66,9 +67,9 @@ var (
 var fastPaths = []fastPath{
 	{"leases", "NoLeases", system.Replicas, []work{{fewCounters, 3}, {fewCounters, 50}}},
 	{"joined pipelines", "NoJoinedPipelines", system.Replicas, []work{{newJobs, 3}}},
-	{"merged commits", "NoMergedCommits", system.Replicas, []work{{transfers, 50}, {manyLimiters.Singly(), 50}}},
+	{"merged commits", "NoMergedCommits", system.Replicas, []work{{transfers, 50}, {suite.ManyLimiters.Singly(), 50}}},
 	{"shipped scripts", "NoShippedScripts", largeCluster, []work{{manyQueues, 6}}},
-	{"delegated scripts", "NoDelegatedScripts", system.Replicas, []work{{hotLimiter.Singly(), 50}, {oneQueue, 12}}},
+	{"delegated scripts", "NoDelegatedScripts", system.Replicas, []work{{suite.HotLimiter.Singly(), 50}, {oneQueue, 12}}},
 }
 
 // FastPaths compares each fast path with its plain path: on loopback, and with nodes as far apart as zones are.
@@ -124,8 +125,8 @@ func checkHasKnobs(binary string) error {
 // measure gives the work to a cluster without the path and to one with it, and returns a row of the table for each load.
 func (p fastPath) measure(ctx context.Context, o measure.Options, network string) (rows [][]string, _ error) {
 	o.Members = p.members
-	off := system.Dynaring("off", o.Binary, nil).WithEnv(fmt.Sprintf("KNOBS={%q: true}", p.knob))
-	systems, err := startSystems(ctx, o, []system.Spec{off, system.Dynaring("on", o.Binary, nil)})
+	off := system.Dynaring("off", o.Binary).WithEnv(fmt.Sprintf("KNOBS={%q: true}", p.knob))
+	systems, err := startSystems(ctx, o, []system.Spec{off, system.Dynaring("on", o.Binary)})
 	defer func() { nodesOf(systems).Stop() }()
 	if err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/test/netlab"
 	"github.com/dynaring/dynaring/cmd/internal/tools/bench/measure"
+	"github.com/dynaring/dynaring/cmd/internal/tools/bench/suite"
 	"github.com/dynaring/dynaring/cmd/internal/tools/bench/system"
 )
 
@@ -28,7 +29,7 @@ func Network(ctx context.Context, o measure.Options) error {
 		}
 		commands := comparison{
 			systems: append(slices.Clone(specs), system.Kvrocks()),
-			loads:   append(slices.Clone(basicLoads), hotLimiter.Singly(), manyLimiters.Singly()),
+			loads:   append(slices.Clone(basicLoads), suite.HotLimiter.Singly(), suite.ManyLimiters.Singly()),
 			figures: []figure{rate, p50, p99},
 		}
 		if err := commands.print(ctx, o); err != nil || len(o.Loads) > 0 {

@@ -77,10 +77,13 @@ func (r row) median(f figure, system int) float64 {
 }
 
 // ratio returns the median of a system's figure relative to the first system's in the same round.
-func (r row) ratio(f figure, system int) float64 {
+func (r row) ratio(f figure, system int) float64 { return r.ratioTo(f, system, 0) }
+
+// ratioTo is like ratio, with another system than the first.
+func (r row) ratioTo(f figure, system, base int) float64 {
 	var all []float64
 	for round, s := range r.samples[system] {
-		all = append(all, f.of(s)/f.of(r.samples[0][round]))
+		all = append(all, f.of(s)/f.of(r.samples[base][round]))
 	}
 	return measure.Median(all)
 }

@@ -197,8 +197,16 @@ func takeRounds(ctx context.Context, o measure.Options, systems []*system.System
 	return r, nil
 }
 
+// resetter is a loader that has to undo its last turn before the next.
+type resetter interface{ Reset(context.Context) error }
+
 // takeTurn measures a system once, and leaves it at rest and ready for the next turn.
 func takeTurn(ctx context.Context, s *system.System, others process.Group, t trial, length time.Duration) (sample, error) {
+	if r, ok := s.Loader.(resetter); ok {
+		if err := r.Reset(ctx); err != nil {
+			return sample{}, err
+		}
+	}
 	release := func() {}
 	switch {
 	case t.frozen:
@@ -223,7 +231,7 @@ func takeTurn(ctx context.Context, s *system.System, others process.Group, t tri
 		fmt.Fprintf(os.Stderr, "%s, %v: %d requests failed: %s\n", s.Name, t, result.Failed, result.Error)
 	}
 	rest(ctx, s, restAfterTurn)
-	taken := sample{load: t.Load, Result: result, servers: s.Nodes.CPUTime() - own, others: foreign, io: s.Nodes.IO().Since(io)}
+	taken := sample{load: t.Load, Result: result, servers: s.Nodes.CPUTime() - own - result.Connecting, others: foreign, io: s.Nodes.IO().Since(io)}
 	if t.counts {
 		taken.counts = s.Counts(ctx).Since(before)
 	}

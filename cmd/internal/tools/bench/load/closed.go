@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -35,6 +35,18 @@ type Result struct {
 	Error  string        // one of the error replies
 	Took   time.Duration // all together
 	Used   time.Duration // processor time of the clients
+	// Connecting is the processor time that Servers.Nodes took before the first request.
+	Connecting time.Duration
+}
+
+// countRefusal counts an error if it is a refusal, and returns any other.
+func (r *Result) countRefusal(err error) error {
+	refused, ok := errors.AsType[Refusal](err)
+	if !ok {
+		return err
+	}
+	r.Failed, r.Error = r.Failed+1, string(refused)
+	return nil
 }
 
 // Sent returns how many requests of a load were sent.
@@ -49,9 +61,10 @@ func (r Result) Rate(l Load) float64 {
 type Servers struct {
 	Addrs   []string
 	Clients int
-	Wait    string      // the command that waits for replicas, after each pipeline of writes
-	Cluster bool        // each client connects to all addresses, and sends a command to the master of its slot
-	TLS     *tls.Config // nil: the ports are plain
+	Wait    string        // the command that waits for replicas, after each pipeline of writes
+	Cluster bool          // each client connects to all addresses, and sends a command to the master of its slot
+	TLS     *tls.Config   // nil: the ports are plain
+	Nodes   process.Group // for Result.Connecting; may be nil
 }
 
 // Fill writes the keys that the requests need.
@@ -70,7 +83,7 @@ func (s Servers) Fill(ctx context.Context, requests ...Request) error {
 func (s Servers) Write(ctx context.Context, r Request, n int) (err error) {
 	s.Clients = max(s.Clients, fillClients)
 	for range MaxTries {
-		if err = s.Repeat(ctx, r.Pipelined(), n); !errors.As(err, new(refusal)) {
+		if err = s.Repeat(ctx, r.Pipelined(), n); !errors.As(err, new(Refusal)) {
 			break
 		}
 		fmt.Fprintln(os.Stderr, "a fill has failed:", err)
@@ -88,13 +101,18 @@ func (s Servers) Scatter(ctx context.Context, l Load, n int) error {
 	return s.sendAll(ctx, l, inOrder(l, n).scattered(l))
 }
 
+// Send is like Scatter, but requests may fail.
+func (s Servers) Send(ctx context.Context, l Load, n int) (Result, error) {
+	return s.run(ctx, l, inOrder(l, n).scattered(l), repeatLimit)
+}
+
 func (s Servers) sendAll(ctx context.Context, l Load, k keys) error {
 	r, err := s.run(ctx, l, k, repeatLimit)
 	switch {
 	case err != nil:
 		return err
 	case r.Failed > 0:
-		return fmt.Errorf("%v: %d requests failed: %w", l, r.Failed, refusal(r.Error))
+		return fmt.Errorf("%v: %d requests failed: %w", l, r.Failed, Refusal(r.Error))
 	case k.more():
 		return fmt.Errorf("%v: only %d requests were answered in %v", l, r.Sent(l), repeatLimit)
 	}
@@ -112,39 +130,27 @@ func (s Servers) Measure(ctx context.Context, l Load, length time.Duration) (Res
 
 // run sends a load until the keys or the time are used up. Connecting is not timed.
 func (s Servers) run(ctx context.Context, l Load, k keys, length time.Duration) (Result, error) {
-	if err := s.loadScript(ctx, l.Script); err != nil {
-		return Result{}, err
-	}
-	masters, err := s.findMasters(ctx)
+	connected, hangUp := context.WithCancel(ctx)
+	var subscribers sync.WaitGroup
+	defer subscribers.Wait()
+	defer hangUp()
+	connecting := s.Nodes.CPUTime()
+	routers, err := s.connect(connected, l, length, &subscribers)
 	if err != nil {
-		return Result{}, err
+		return Result{}, cmp.Or(ctx.Err(), err)
 	}
-	perClient := 1
-	if s.Cluster {
-		perClient = len(s.Addrs)
-	}
-	conns := make([]connection, s.Clients*perClient)
-	for i := range conns {
-		conn, err := s.dial(ctx, s.Addrs[i%len(s.Addrs)])
-		if err != nil {
-			return Result{}, err
-		}
-		defer conn.Close()
-		defer context.AfterFunc(ctx, func() { conn.Close() })()
-		conn.SetDeadline(time.Now().Add(length + runLimit))
-		conns[i] = newConnection(conn)
-	}
+	connecting = s.Nodes.CPUTime() - connecting
 	each := make([]Result, s.Clients)
 	began, before := time.Now(), process.CPUTime(os.Getpid())
 	var clients errgroup.Group
 	for i := range each {
 		clients.Go(func() (err error) {
-			each[i], err = s.sendPipelines(router{conns[i*perClient:][:perClient], masters}, l, k, began.Add(length))
+			each[i], err = s.sendPipelines(routers[i], l, k, began.Add(length))
 			return err
 		})
 	}
 	err = clients.Wait()
-	sum := Result{Took: min(time.Since(began), length), Used: process.CPUTime(os.Getpid()) - before}
+	sum := Result{Took: min(time.Since(began), length), Used: process.CPUTime(os.Getpid()) - before, Connecting: connecting}
 	for _, r := range each {
 		sum.Times, sum.Late = append(sum.Times, r.Times...), sum.Late+r.Late
 		sum.Failed, sum.Error = sum.Failed+r.Failed, cmp.Or(sum.Error, r.Error)
@@ -153,28 +159,13 @@ func (s Servers) run(ctx context.Context, l Load, k keys, length time.Duration) 
 	return sum, cmp.Or(ctx.Err(), err)
 }
 
-func (s Servers) dial(ctx context.Context, addr string) (net.Conn, error) {
-	if s.TLS != nil {
-		return (&tls.Dialer{Config: s.TLS}).DialContext(ctx, "tcp", addr)
-	}
-	return Dial(ctx, "tcp", addr)
-}
-
-func (s Servers) loadScript(ctx context.Context, source string) error {
-	if source == "" {
-		return nil
-	}
-	c := PatientClient(s.Addrs[0])
-	defer c.Close()
-	return c.ScriptLoad(ctx, source).Err()
-}
-
 // sendPipelines sends pipelines in a closed loop: each one when the previous one is answered.
 //
 // At a given rate, pipelines are due at random times, as in a Poisson process. One that a slow reply has
 // held up counts its latency from when it was due, or a stall would show in only one sample (coordinated omission).
 func (s Servers) sendPipelines(to router, l Load, k keys, end time.Time) (a Result, err error) {
 	pipelines, due := newPipelines(l, s.Wait), time.Now()
+	to.end = end
 	for err == nil && time.Now().Before(end) && k.more() {
 		p := pipelines[len(a.Times)%len(pipelines)]
 		p.choose(k.next)
@@ -186,12 +177,13 @@ func (s Servers) sendPipelines(to router, l Load, k keys, end time.Time) (a Resu
 		var confirmed bool
 		failed := a.Failed
 		confirmed, err = to.exchange(p, &a)
+		a.Failed = min(a.Failed, failed+l.Pipeline) // a request may have several commands
 		took, left := time.Since(began), max(end.Sub(began), 0)
 		if took > left || !confirmed {
-			a.Late += max(l.Pipeline-(a.Failed-failed), 0)
+			a.Late += l.Pipeline - (a.Failed - failed)
 		}
 		if p.waits {
-			took = min(took, left) // the last WAIT can take a second, as no later write makes the replica answer
+			took = min(took, left) // as its WAIT ends with the turn
 		}
 		a.Times = append(a.Times, took)
 	}

@@ -3,6 +3,7 @@ package load
 import (
 	"bufio"
 	"errors"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -41,18 +42,47 @@ func TestEveryRequestCanBeSent(t *testing.T) {
 	}
 }
 
-func TestRepliesOfALoad(t *testing.T) {
+func TestSignsOfARequest(t *testing.T) {
 	t.Parallel()
-	r := bufio.NewReader(strings.NewReader("+OK\r\n:7\r\n$2\r\n\r\n\r\n$-1\r\n-ERR no\r\n:8\r\n*2\r\n$1\r\nx\r\n:1\r\n~0\r\n"))
-	for i, want := range []string{"", "", "", "no value", "ERR no", "", ""} {
-		err := readReply(r)
-		var refused refusal
-		if errors.As(err, &refused); string(refused) != want || (want == "") != (err == nil) {
-			t.Errorf("reply %d: %v, not %q", i, err, want)
+	p := newPipeline(Request{Words: "ZADD {k#}&:a %%.% m& a@b # &", Numbers: 10}.Singly(), "")
+	next := 0
+	for range 100 {
+		next = 0
+		p.choose(func() int { next++; return next })
+		want := `^\*7 \$4 ZADD \$17 \{k000001\}000001:a \$4 [1-9]\d\.[1-9] \$7 m000001 \$3 a@b \$6 000002 \$6 000002 $`
+		if got := strings.ReplaceAll(string(p.bytes), "\r\n", " "); !regexp.MustCompile(want).MatchString(got) {
+			t.Fatal(got)
 		}
 	}
-	var refused refusal
-	if err := readReply(r); err == nil || errors.As(err, &refused) {
+}
+
+func TestRepliesOfALoad(t *testing.T) {
+	t.Parallel()
+	for reply, want := range map[string]struct{ strictly, ifMayMiss Refusal }{
+		"+OK":                         {},
+		":7":                          {},
+		"$2  ":                        {},
+		"*2 $1 x :1":                  {},
+		"*2 $1 0 *0":                  {},
+		"%1 $1 f ~2 ,1.5 #t":          {},
+		">2 $10 invalidate _ :1":      {},
+		"$-1":                         {strictly: errNoValue},
+		"*-1":                         {strictly: errNoValue},
+		"*0":                          {strictly: errNoValue},
+		"_":                           {strictly: errNoValue},
+		"*2 $-1 :1":                   {strictly: errNoValue},
+		"-ERR":                        {"ERR", "ERR"},
+		"*3 :1 *2 -WRONGTYPE :1 $1 x": {"WRONGTYPE", "WRONGTYPE"},
+	} {
+		for mayMiss, want := range map[bool]Refusal{false: want.strictly, true: want.ifMayMiss} {
+			r := bufio.NewReader(strings.NewReader(strings.ReplaceAll(reply+" ", " ", "\r\n")))
+			err := (&replyReader{mayMiss: mayMiss}).read(r)
+			if refused, _ := errors.AsType[Refusal](err); refused != want || (want == "") != (err == nil) || r.Buffered() > 0 {
+				t.Errorf("%q: %v, not %q, with %d bytes left", reply, err, want, r.Buffered())
+			}
+		}
+	}
+	if err := new(replyReader).read(bufio.NewReader(strings.NewReader("?0\r\n"))); err == nil || isRefusal(err) {
 		t.Errorf("a reply that no command has: %v", err)
 	}
 }

@@ -12,7 +12,7 @@ const (
 	// ValueSize is the usual size of a value, in bytes.
 	ValueSize = 100
 	// MaxValueSize is the size of the largest value, in bytes.
-	MaxValueSize = 256 << 10
+	MaxValueSize = 1 << 20
 	// KeyDigits is how many digits the number in a key has, unless a request has more than MaxKeys.
 	KeyDigits = 6
 	// MaxKeys is how many numbers these digits can hold.
@@ -31,13 +31,22 @@ const (
 // Request is a template for the commands of a load.
 type Request struct {
 	Name string
-	// Words are the commands, with semicolons between them. Each # stands for another number,
-	// and each @ for another value.
+	// Words are the commands. Those after a semicolon are pipelined, and those after a bar are sent
+	// when the earlier ones are answered. These signs are replaced:
+	//
+	//	#    another number below Numbers, with leading zeros
+	//	&    the number of the last #
+	//	%%%  a random number with so many digits, and no leading zero
+	//	@    as a whole word, another value
+	//	^2   as a whole word, the second bulk string in the replies before the bar
 	Words     string
 	Numbers   int // how many different numbers there are
 	ValueSize int
 	ReadOnly  bool
-	Script    string   // the source of the script that Words call
+	MayMiss   bool     // a null or empty reply is no failure
+	Script    string   // the source of the script or function library that Words call
+	Setup     string   // commands that each connection sends first
+	Subscribe string   // a command that some further connections send, which then only read
 	Filler    *Request // writes the keys that it needs; nil: the request itself does
 	// Stock is for a request that removes what Filler has added: how often it may be sent before
 	// Filler has to add more.

@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"os"
 	"slices"
+	"time"
 )
 
 const slots = 16384
@@ -14,7 +17,8 @@ const slots = 16384
 // router is the connections of one client.
 type router struct {
 	conns   []connection
-	masters []int // the connection of each slot; nil: there is only one
+	masters []int     // the connection of each slot; nil: there is only one
+	end     time.Time // of the turn
 }
 
 // connection has one server's share of a pipeline.
@@ -32,38 +36,77 @@ func newConnection(c io.ReadWriter) connection {
 // exchange sends a pipeline to all its servers at once, reads their replies, and counts the refusals.
 // confirmed is false if the pipeline's WAIT has timed out.
 func (r router) exchange(p pipeline, counts *Result) (confirmed bool, err error) {
-	for _, at := range p.commands {
+	var quotable [][]byte
+	for i, at := range p.commands {
+		if at.follows {
+			if quotable, err = r.roundTrip(p, counts); err != nil {
+				return false, err
+			}
+		}
 		c := &r.conns[0]
 		if r.masters != nil {
-			c = &r.conns[r.masters[slotOf(p.bytes[at.key:at.keyEnd])]]
+			c = &r.conns[r.masters[slotOf(p.bytes[at.key.from:at.key.to])]]
 		}
-		c.out, c.replies = append(c.out, p.bytes[at.from:at.to]...), c.replies+1
+		if c.queue(p, at, quotable); !p.waits || i < len(p.commands)-1 {
+			c.replies++
+		}
 	}
+	if _, err := r.roundTrip(p, counts); err != nil || !p.waits {
+		return err == nil, err
+	}
+	return r.conns[0].awaitReplica(r.end, counts)
+}
+
+// queue adds a command to the connection's share. A string that the replies lack is quoted as an empty one.
+func (c *connection) queue(p pipeline, at command, quotable [][]byte) {
+	if at.quote > 0 {
+		var quoted []byte
+		if at.quote <= len(quotable) {
+			quoted = quotable[at.quote-1]
+		}
+		c.out = fmt.Appendf(append(c.out, p.bytes[at.from:at.quoteAt]...), "$%d\r\n%s\r\n", len(quoted), quoted)
+		at.from = at.quoteAt
+	}
+	c.out = append(c.out, p.bytes[at.from:at.to]...)
+}
+
+// roundTrip sends what is queued, and reads the replies. It returns their strings if the pipeline quotes any.
+func (r router) roundTrip(p pipeline, counts *Result) (quotable [][]byte, _ error) {
 	for _, c := range r.conns {
 		if c.replies == 0 {
 			continue
 		}
 		if _, err := c.w.Write(c.out); err != nil {
-			return false, err
+			return nil, err
 		}
 	}
-	confirmed = true
+	replies := replyReader{mayMiss: p.mayMiss, keeps: p.quotes}
 	for i := range r.conns {
 		c := &r.conns[i]
 		for c.out = c.out[:0]; c.replies > 0; c.replies-- {
-			if p.waits && c.replies == 1 {
-				replicas, _ := c.r.Peek(2)
-				confirmed = string(replicas) != ":0"
-			}
-			err := readReply(c.r)
-			if refused, ok := errors.AsType[refusal](err); ok {
-				counts.Failed, counts.Error = counts.Failed+1, string(refused)
-			} else if err != nil {
-				return false, err
+			if err := counts.countRefusal(replies.read(c.r)); err != nil {
+				return nil, err
 			}
 		}
 	}
-	return confirmed, nil
+	return replies.strings, nil
+}
+
+// awaitReplica reads the reply to a WAIT, but not beyond the end of the turn: the last one can take a second,
+// as no later write makes the replica answer.
+func (c *connection) awaitReplica(end time.Time, counts *Result) (confirmed bool, _ error) {
+	if conn, ok := c.w.(net.Conn); ok {
+		conn.SetReadDeadline(end)
+		defer conn.SetReadDeadline(end.Add(runLimit))
+	}
+	replicas, err := c.r.Peek(2)
+	if confirmed = string(replicas) != ":0"; err == nil {
+		err = counts.countRefusal(new(replyReader).read(c.r))
+	}
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return false, nil
+	}
+	return confirmed, err
 }
 
 // findMasters returns the index in s.Addrs of each slot's master, or nil for plain clients.

@@ -2,6 +2,7 @@ package load
 
 import (
 	"io"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -27,6 +28,34 @@ func TestCommandsGoToTheMastersOfTheirSlots(t *testing.T) {
 	if err != nil || counts.Failed != 1 || strings.Count(second.String(), "foo") != 2 || first.String() != "*2\r\n$4\r\nINCR\r\n$3\r\nbar\r\n" {
 		t.Errorf("%v, %+v, %q, %q", err, counts, &first, &second)
 	}
+}
+
+func TestLaterCommandsQuoteTheReplies(t *testing.T) {
+	t.Parallel()
+	var sent strings.Builder
+	r := router{conns: []connection{newConnection(duplex{strings.NewReader("*2\r\n$1\r\nx\r\n$3\r\n1-0\r\n:1\r\n"), &sent})}}
+	var counts Result
+	_, err := r.exchange(newPipeline(NewRequest("", "READ | ACK ^2 now", 1).Singly(), ""), &counts)
+	if got := strings.Join(strings.Fields(sent.String()), " "); err != nil || counts.Failed > 0 || got != "*1 $4 READ *3 $3 ACK $3 1-0 $3 now" {
+		t.Errorf("%v, %+v, %q", err, counts, got)
+	}
+}
+
+func TestLastWaitEndsWithTheTurn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		client, server := net.Pipe()
+		defer client.Close()
+		go func() {
+			_, _ = server.Read(make([]byte, 1<<10))
+			_, _ = io.WriteString(server, ":1\r\n") // and no reply to WAIT
+		}()
+		l, began := Incr.Singly(), time.Now()
+		r, err := Servers{Clients: 1, Wait: "WAIT 1 0"}.sendPipelines(router{conns: []connection{newConnection(client)}}, l, atRandom(l), began.Add(time.Second))
+		if err != nil || r.Late != 1 || time.Since(began) != time.Second {
+			t.Errorf("%v, %+v after %v", err, r, time.Since(began))
+		}
+	})
 }
 
 // stallsOnce is a server whose first reply takes a second.

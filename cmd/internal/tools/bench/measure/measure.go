@@ -1,9 +1,11 @@
 package measure
 
 import (
+	"crypto/tls"
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -25,6 +27,9 @@ type Options struct {
 	Size     int            // keys, elements or MiB, as the measurement's flag says
 	Only     string         // a part of the name of what is to be measured
 	Loads    []string       // of a comparison, as SET or GET/16; none: all
+	Rows     *regexp.Regexp // chooses requests of the suite by their names; nil: all
+	Within   time.Duration  // the suite shortens its turns to end within this time; 0: it does not
+	TLS      *tls.Config    // of clients; if it is set, systems open their ports for TLS and Sentinel too
 	Data     DataSet        // of a comparison beyond the cache
 	Profiles string         // a folder for CPU profiles of a comparison's loads; empty: none are taken
 	Cut      time.Duration  // how long the link between two sites is cut before they catch up

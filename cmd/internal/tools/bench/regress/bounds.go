@@ -23,11 +23,9 @@ const workLimit = 5 * time.Second
 // slowScript works for 50 ms, and then writes its key.
 const slowScript = "(function(began)repeat(type)(began)until(os.clock()-began>0.05)end)(os.clock())return(redis.call('incr',KEYS[1]))"
 
-// pipelines shows what long pipelines cost, and what other clients feel of them.
+// pipelines shows what other clients feel of slow pipelines.
 func pipelines() scenario {
 	return scenario{name: "pipelines", nodes: 3, steps: []step{
-		{name: "GETs", prepare: "MSET s~,$", clients: spread(6, repeat(16, "GET s?")), times: 200},
-		{name: "SETs", clients: spread(6, repeat(16, "SET s? $")), times: 100},
 		{
 			name: "slow scripts and a shared key", clients: spread(1, numbered(8, "EVAL "+slowScript+" 1 report&; INCR shared;")), times: 4,
 			rivals: []client{{1, "INCR shared"}}, pause: 10 * time.Millisecond,

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/test/launch"
+	"github.com/dynaring/dynaring/cmd/internal/tools/bench/suite"
 	"github.com/dynaring/dynaring/cmd/internal/tools/bench/system"
 )
 
@@ -22,6 +23,7 @@ type scenario struct {
 	roundTrip time.Duration
 	lag       time.Duration // is added to the round trips of the last node
 	mixed     bool          // the first node runs the old program on both sides
+	ofSuite   bool          // the steps are rows of the suite
 	steps     []step
 }
 
@@ -45,6 +47,8 @@ type step struct {
 	mustRecover bool
 	// work replaces the clients, if they do more than repeat a request. It returns the times in order.
 	work func(context.Context, *system.Cluster) outcome
+	// row replaces all of the above but the name.
+	row *suite.Row
 }
 
 // client is one connection.
@@ -65,25 +69,12 @@ func spread(n int, requests ...string) (clients []client) {
 
 type workload struct{ name, prepare, request string }
 
-var ordinary = []workload{
-	{"SET", "", "SET s# $"},
-	{"GET", "MSET s~,$", "GET s#"},
-	{"counter", "", "INCR n#; EXPIRE n# 600"},
-	{"hash", "", "HSET h# f% $; HGETALL h#"},
-	{"sorted set", "", "ZADD board % m#; ZRANGE board 0 9"},
-	{"queue", "", "RPUSH q# $; BLPOP q# 5"},
-	{"stream", "", "XADD x# MAXLEN 10 * f $; XRANGE x# - +"},
-	{"several keys", "", "MSET d# $ d% $; MGET d# d%; DEL d# d%"},
-	{"MULTI", "", "MULTI; INCR m#; INCR m%; EXEC"},
-	{"script", "", "EVAL redis.call('decr',KEYS[1])return(redis.call('incr',KEYS[2])) 2 e# e%"},
-	{"PUBLISH", "", "PUBLISH news $"},
-	{"SCAN", "MSET s~,$", "SCAN 0"},
-}
-
-func scenarios() []scenario {
+// scenarios returns all cases, with the given rows of the suite.
+func scenarios(commands, tools []suite.Row) []scenario {
 	return []scenario{
-		{name: "ordinary-3", nodes: 3, steps: eachOrdinary()},
-		{name: "ordinary-5", nodes: 5, steps: eachOrdinary()},
+		requests("requests-3", 3, commands),
+		requests("requests-5", 5, quickRows(commands)),
+		requests("tools", 3, tools),
 		{name: "uncached", nodes: 3, flags: "--cache 8MiB", steps: []step{
 			{name: "strings", prepare: repeat(10, "MSET {s}~,$$$$$"), clients: spread(3, "GET {s}#1", "SET {s}#2 $"), times: 100},
 			{name: "a large hash", prepare: repeat(10, "HSET h f~,$$$$$"), clients: spread(3, "HGET h f#1", "HSET h f#2 $"), times: 100},
@@ -111,13 +102,6 @@ func scenarios() []scenario {
 }
 
 func repeat(n int, command string) string { return strings.Repeat(command+";", n) }
-
-func eachOrdinary() (steps []step) {
-	for _, o := range ordinary {
-		steps = append(steps, step{name: o.name, prepare: o.prepare, clients: spread(3, o.request), times: 60})
-	}
-	return steps
-}
 
 // quiet shows what the nodes do by themselves.
 func quiet() []step {
@@ -155,11 +139,9 @@ func fault(name string, nodes int, inject func(context.Context, *system.Cluster)
 	if nodes < system.Replicas {
 		s.endsNode, s.tolerated = true, "UNCERTAIN" // of the requests in flight at that node
 	}
-	for _, o := range ordinary {
-		if slices.Contains([]string{"SET", "GET", "counter", "script"}, o.name) {
-			s.clients = append(s.clients, spread(nodes, o.request)...)
-		}
-	}
+	s.clients = spread(nodes,
+		"SET s# $", "GET s#", "INCR n#; EXPIRE n# 600", "EVAL redis.call('decr',KEYS[1])return(redis.call('incr',KEYS[2])) 2 e# e%",
+	)
 	return scenario{name: "fault-" + name, nodes: 3, steps: []step{s}}
 }
 

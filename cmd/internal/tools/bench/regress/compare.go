@@ -12,6 +12,8 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/test/launch"
 	"github.com/dynaring/dynaring/cmd/internal/test/netlab"
 	"github.com/dynaring/dynaring/cmd/internal/tools/bench/measure"
+	"github.com/dynaring/dynaring/cmd/internal/tools/bench/suite"
+	"github.com/dynaring/dynaring/cmd/internal/tools/bench/system"
 )
 
 // Compare compares o.Binary with the older o.Beside, each a program or a commit. It fails if the new one is
@@ -20,7 +22,11 @@ func Compare(ctx context.Context, o measure.Options) error {
 	if len(o.Beside) != 1 {
 		return errors.New("-regress needs the older program or commit, as -beside")
 	}
-	chosen, err := choose(o.Only)
+	commands, tools, err := suite.Choose(o.Rows)
+	if err != nil {
+		return err
+	}
+	chosen, err := choose(scenarios(commands, tools), o.Only)
 	if err != nil {
 		return err
 	}
@@ -50,12 +56,12 @@ func Compare(ctx context.Context, o measure.Options) error {
 }
 
 // choose returns the scenarios whose names contain any part of a list.
-func choose(list string) ([]scenario, error) {
+func choose(all []scenario, list string) ([]scenario, error) {
 	var names []string
 	parts := strings.Split(list, ",")
-	chosen := slices.DeleteFunc(scenarios(), func(s scenario) bool {
+	chosen := slices.DeleteFunc(all, func(s scenario) bool {
 		names = append(names, s.name)
-		return !slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(s.name, part) })
+		return len(s.steps) == 0 || !slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(s.name, part) })
 	})
 	for _, part := range parts {
 		if all := strings.Join(names, ", "); !strings.Contains(all, part) {
@@ -67,7 +73,13 @@ func choose(list string) ([]scenario, error) {
 
 // compare runs the scenario on both programs, and repeats the steps that look worse.
 // It prints the figures, and returns the regressions.
-func (s scenario) compare(ctx context.Context, o measure.Options, programs [2]string) (found []string, _ error) {
+func (s scenario) compare(ctx context.Context, o measure.Options, programs [2]string) (found []string, err error) {
+	if s.ofSuite {
+		o.Clients, o.Spread, o.Rounds = rowClients, true, o.Rounds+rowRounds
+		if o.TLS, err = system.MakeCertificate(ctx, o); err != nil {
+			return nil, err
+		}
+	}
 	all, began := make([]turns, len(s.steps)), time.Now()
 	for round := range o.Rounds {
 		err := s.withHosts(ctx, func(ctx context.Context, hosts []*netlab.Host) error {

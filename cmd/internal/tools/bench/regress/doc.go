@@ -2,6 +2,7 @@
 // where the new one fails or needs half as much again as the old one.
 //
 //	cases.go    the scenarios and their faults
+//	rows.go     every kind of request, from package suite
 //	shapes.go   the pipelines and shared keys of applications
 //	recovery.go hot loads that have to regain their rate after a disturbance
 //	bounds.go   clients that test the bounds of memory and waiting

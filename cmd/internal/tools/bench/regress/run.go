@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/tools/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/tools/bench/measure"
 	"github.com/dynaring/dynaring/cmd/internal/tools/bench/process"
+	"github.com/dynaring/dynaring/cmd/internal/tools/bench/suite"
 	"github.com/dynaring/dynaring/cmd/internal/tools/bench/system"
 )
 
@@ -41,6 +42,8 @@ func (s scenario) withHosts(ctx context.Context, run func(context.Context, []*ne
 // keep the machine busy.
 func (s scenario) runRound(ctx context.Context, o measure.Options, hosts []*netlab.Host, programs [2]string, round int, all []turns) error {
 	var clusters [2]*system.Cluster
+	var targets [2]*suite.Target
+	common := o // so that the tools of both programs work with the same release of Redis
 	for side := range clusters {
 		o.Beside = programs[:1]
 		o.Binary, o.Members, o.Hosts, o.Port = programs[side], s.nodes, hosts, o.Port+side*system.Ports
@@ -68,13 +71,17 @@ func (s scenario) runRound(ctx context.Context, o measure.Options, hosts []*netl
 		return both.Wait()
 	}
 	err := onBoth(false, func(side int) error { return s.startCluster(ctx, clusters[side]) })
+	for side, c := range clusters {
+		targets[side] = suite.NewTarget(c.System(), common)
+		defer targets[side].Close()
+	}
 	if err == nil && s.roundTrip > 0 {
 		time.Sleep(warmUp)
 	}
 	for i, step := range s.steps {
 		if err == nil && (round == 0 || all[i].regressions() != nil) {
 			err = onBoth(round > 0 && step.pause == 0 && step.fault == nil, func(side int) error {
-				r, err := step.run(ctx, clusters[side])
+				r, err := step.run(ctx, clusters[side], targets[side])
 				all[i][side] = append(all[i][side], r)
 				return err
 			})
@@ -122,13 +129,18 @@ func (s step) prepareKeys(ctx context.Context, c *system.Cluster) (tags *strings
 	return tags, err
 }
 
-func (s step) run(ctx context.Context, c *system.Cluster) (r result, err error) {
+func (s step) run(ctx context.Context, c *system.Cluster, target *suite.Target) (r result, err error) {
 	if s.mustRecover {
 		return s.runRecovery(ctx, c)
 	}
 	tags, err := s.prepareKeys(ctx, c)
 	if err != nil {
 		return r, err
+	}
+	if s.row != nil {
+		if s.work, err = prepareRow(ctx, target, *s.row); err != nil {
+			return r, err
+		}
 	}
 	nodes := system.System{Nodes: c.Nodes, HTTPAddrs: c.HTTPAddrs()}
 	if s.endsNode { // its counts begin again

@@ -3,7 +3,6 @@ package system
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"fmt"
 	"os"
 	"time"
@@ -22,6 +21,7 @@ const (
 	peerPort
 	tlsPort
 	httpPort
+	sentinelPort
 )
 
 const (
@@ -37,28 +37,31 @@ type Cluster struct {
 	Args  []string // extra flags for every node
 	Nodes process.Group
 	Site  string // begins the names of the nodes, and is their --site
-
-	tls bool // the nodes have TLS ports too
 }
 
-// Dynaring is a cluster of three nodes of a binary, with extra flags. Its clients use TLS unless
-// config is nil; the flags must then name a certificate.
-func Dynaring(name, binary string, config *tls.Config, args ...string) Spec {
+// Dynaring is a cluster of three nodes of a binary, with extra flags.
+func Dynaring(name, binary string, args ...string) Spec {
 	return Spec{name, func(s *System, o measure.Options) error {
 		o.Binary = binary
-		c := &Cluster{Options: o, Args: args, tls: config != nil}
-		servers := c.Servers()
-		if c.tls {
-			servers.Addrs, servers.TLS = c.addrsAt(tlsPort), config
-		}
-		if !o.Spread {
-			servers.Addrs = servers.Addrs[:1]
-		}
+		c := &Cluster{Options: o, Args: args}
 		err := c.startNodes(cmp.Or(o.Members, Replicas))
-		s.Nodes, s.HTTPAddrs, s.Loader, s.ready = c.Nodes, c.HTTPAddrs(), servers, c.founded
-		s.Version = "dynaring " + VersionOf(binary, "version")
+		running := c.System()
+		running.Name, running.Version = s.Name, "dynaring "+VersionOf(binary, "version")
+		*s = *running
 		return err
 	}}
+}
+
+// System returns the nodes that are running as a system.
+func (c *Cluster) System() *System {
+	servers := c.Servers()
+	if !c.Spread {
+		servers.Addrs = servers.Addrs[:1]
+	}
+	return &System{
+		Program: c.Binary, Nodes: c.Nodes, HTTPAddrs: c.HTTPAddrs(), Loader: servers,
+		options: c.Options, ready: c.founded, reach: c.reach,
+	}
 }
 
 // WithClusterClients returns dynaring with clients that send each command to the leader of its slot.
@@ -147,8 +150,9 @@ func (c *Cluster) StartProgram(i int, binary string) error {
 	if c.Site != "" {
 		args = append(args, "--site", c.Site)
 	}
-	if c.tls {
-		args = append(args, "--tls-addr", c.addrAt(i, tlsPort), "--tls-cluster-addr", "off")
+	if c.TLS != nil {
+		args = append(args, "--tls-addr", c.addrAt(i, tlsPort), "--tls-cluster-addr", "off", "--sentinel-addr", c.addrAt(i, sentinelPort))
+		args = append(args, certificateFlags(c.Options)...)
 	}
 	for _, seed := range c.addrsAt(gossipPort) {
 		args = append(args, "--join", seed)

@@ -89,10 +89,16 @@ func (s *System) launchMaster(o measure.Options, name string, nodes int, args []
 		return err
 	}
 	s.Version = name + " " + VersionOf(program, "--version")
+	secure := o.TLS != nil && speaksTLS(program)
+	s.reach = func(_ context.Context, plain load.Servers, via Interface) (load.Servers, error) {
+		return reachMaster(o, plain, via, secure)
+	}
 	for i := range nodes {
 		own := []string{"--bind", ipOf(o, i), "--port", strconv.Itoa(o.Port + i), "--dir", dataDir(o, i)}
 		if i > 0 {
 			own = append(own, "--slaveof", ipOf(o, 0)+" "+strconv.Itoa(o.Port))
+		} else if secure {
+			own = append(append(own, "--tls-port", strconv.Itoa(o.Port+tlsPort)), certificateFlags(o)...)
 		}
 		if err := s.launchNode(o, i, program, slices.Concat(own, args)...); err != nil {
 			return err

@@ -24,19 +24,21 @@ const (
 	// Replicas is how many copies of the data a replicated system keeps, and its initial nodes.
 	Replicas = 3
 	// Ports is how many ports a system may use, from Options.Port on.
-	Ports = 60
+	Ports = 70
 )
 
 // System is one of the servers or clusters that are compared.
 type System struct {
 	Name      string
 	Version   string        // the program and its release
+	Program   string        // the binary of dynaring; empty: the system is another server
 	Nodes     process.Group // clients of a single node use the first
 	HTTPAddrs []string      // where the nodes serve profiles; only dynaring does
 	Loader
 
 	options measure.Options
 	ready   func(ctx context.Context) bool
+	reach   func(context.Context, load.Servers, Interface) (load.Servers, error)
 	save    func(ctx context.Context) error // nil: a node writes its tables when it starts
 }
 
@@ -71,6 +73,9 @@ func (spec Spec) Start(ctx context.Context, o measure.Options) (*System, error) 
 
 // Addr returns the address of the node that plain clients use.
 func (s *System) Addr() string { return fmt.Sprintf("%s:%d", ipOf(s.options, 0), s.options.Port) }
+
+// SparePort returns a port among the system's own that none of its nodes uses.
+func (s *System) SparePort() int { return s.options.Port + Ports - 1 }
 
 // WaitUntilReady returns when all nodes are connected and have the same data.
 func (s *System) WaitUntilReady(ctx context.Context) error {
