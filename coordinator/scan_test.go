@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -119,6 +121,83 @@ func TestScan(t *testing.T) {
 	})
 }
 
+// While the owners agree, a page takes one request to each node at most, however many spans it has, and no cell is sent.
+func TestScanAsksEachNodeOnce(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{3, 5} {
+		bubble(t, nodes, Options{}, func(r *rig) {
+			const keys = 100
+			for i := range keys {
+				if _, err := r.nodes["n1"].set(fmt.Sprint("k", i), "v"); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(time.Second)
+			for _, n := range r.nodes {
+				r.countPages()
+				found := n.scanAll(t, 1000)
+				if lists, pages := r.count(peer.KindKeys), r.count(peer.KindScan); len(found) != keys || lists >= nodes || pages > 0 {
+					t.Errorf("%s of %d nodes finds %d keys with %d lists and %d pages of cells", n.name, nodes, len(found), lists, pages)
+				}
+			}
+		})
+	}
+}
+
+// A scan is exact through every node, in pages of any size, also if one has missed new keys, deletions and expiries. In
+// each round only some spans differ, so listed and merged spans alternate.
+func TestScanBesideAnOwnerThatMissedWrites(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{3, 5} {
+		bubble(t, nodes, Options{}, func(r *rig) {
+			alive := map[string]bool{}
+			write := func(i int, change always) {
+				name := fmt.Sprint("k", i)
+				if i%3 == 0 {
+					name = fmt.Sprint("{k}", i)
+				}
+				op := quorum.Write{Update: replica.Update{Key: key(name), Operation: &change}}
+				owners := r.list(name).Owners
+				at := owners[slices.IndexFunc(owners, func(owner string) bool { return owner != "n3" })]
+				if w := r.nodes[at].write(op); w[0].Err != nil {
+					t.Fatal(w[0].Err)
+				}
+				if delete(alive, name); change.Kind == replica.Put && change.Expiry == 0 {
+					alive[name] = true
+				}
+			}
+			check := func() {
+				time.Sleep(2 * time.Second)
+				for _, n := range r.nodes {
+					for _, limit := range []int{1, 10, 1000} {
+						if found := n.scanAll(t, limit); !maps.Equal(found, alive) {
+							t.Fatalf("%s of %d nodes finds %v in pages of %d, want %v", n.name, nodes, found, limit, alive)
+						}
+					}
+				}
+			}
+			changes := func() []always {
+				soon := time.Now().Add(time.Second).UnixMilli()
+				return []always{{Kind: replica.Put, Value: []byte("v")}, {Kind: replica.Delete}, {Kind: replica.Put, Value: []byte("v"), Expiry: soon}}
+			}
+			for i := range 60 {
+				write(i, changes()[i/10%3])
+			}
+			for _, n := range r.nodes {
+				n.replica.Knobs.ScanPageCells = 7
+			}
+			check()
+			r.setFate(only("n3", peer.KindApply, fate{loseRequest: true}))
+			for round, keys := range [][]int{{10, 60, 61}, {1, 2, 3}, {4, 5, 6}} {
+				for _, i := range keys {
+					write(i, changes()[round])
+				}
+				check()
+			}
+		})
+	}
+}
+
 // A scan finds exactly the live keys with its prefix, also if pages end among other keys.
 func TestScanWithAPrefix(t *testing.T) {
 	t.Parallel()
@@ -182,12 +261,22 @@ func TestSeek(t *testing.T) {
 	})
 }
 
+func isScan(kind uint8) bool { return kind == peer.KindKeys || kind == peer.KindScan }
+
+// countPages returns how many requests for pages there were since the last time.
+func (r *rig) countPages() int { return r.count(peer.KindKeys) + r.count(peer.KindScan) }
+
 // An owner that fails or says nothing is replaced by another.
 func TestScanSlow(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		alive := r.scatter(20)
 		for _, f := range []fate{{loseReply: true}, {cut: true}, {delay: 300 * time.Millisecond}} {
-			r.setFate(only("n2", peer.KindScan, f))
+			r.setFate(func(_, to string, kind uint8) fate {
+				if to == "n2" && isScan(kind) {
+					return f
+				}
+				return fate{}
+			})
 			found := r.nodes["n1"].scanAll(t, 100)
 			for name, lives := range alive {
 				if found[name] != lives {
@@ -195,7 +284,7 @@ func TestScanSlow(t *testing.T) {
 				}
 			}
 		}
-		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindScan} })
+		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: isScan(kind)} })
 		_, err := r.nodes["n1"].ScanPage(context.Background(), quorum.ScanQuorum{}, 0, nil, keyspace.Position{}, ring.Slots-1, 10)
 		quorumError(t, err, 2, 1)
 	})
@@ -340,13 +429,13 @@ func TestScanOverDeadKeys(t *testing.T) {
 					stale := n == "n3" // it is back, and does not know of the deletes
 					r.setDown("n3", !stale)
 					for range 2 {
-						r.count(peer.KindScan)
+						r.countPages()
 						found := r.nodes[n].scanAll(t, 10)
 						if len(found) != 3 || !found[name(0)] || !found[name(1000)] || !found[name(2000)] {
 							t.Errorf("%s finds %d keys", n, len(found))
 						}
-						if pages := r.count(peer.KindScan); !stale && pages > 5 {
-							t.Errorf("%s has asked for %d pages", n, pages)
+						if lists, pages := r.count(peer.KindKeys), r.count(peer.KindScan); !stale && max(lists, pages) > 5 {
+							t.Errorf("%s has asked for %d lists and %d pages", n, lists, pages)
 						}
 					}
 				}
@@ -373,12 +462,12 @@ func TestPageOverDeadKeys(t *testing.T) {
 			r.setDown(away, true)
 			found, pages := 0, 0
 			for at, done := (keyspace.Position{}), false; !done; pages++ {
-				r.count(peer.KindScan)
+				r.countPages()
 				page, err := r.nodes["n1"].ScanPage(context.Background(), quorum.ScanQuorum{}, 0, nil, at, ring.Slots-1, 10)
 				if err != nil {
 					t.Fatal(err)
 				}
-				if asked := r.count(peer.KindScan); asked > 2 {
+				if asked := r.countPages(); asked > 2 {
 					t.Errorf("page %d has asked %d times", pages, asked)
 				}
 				found, at, done = found+len(page.Keys), page.Next, page.Done

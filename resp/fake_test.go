@@ -450,7 +450,7 @@ func (n *fakeNode) ScanPage(_ context.Context, _ quorum.ScanQuorum, db uint8, pr
 			return page, nil
 		}
 		if bytes.HasPrefix(k.Key, prefix) {
-			page.Keys, page.Shapes = append(page.Keys, k), append(page.Shapes, keyspace.Shape{Kind: version.String, Siblings: 1})
+			page.Keys, page.Shapes = append(page.Keys, k), append(page.Shapes, wire.Shape{Kind: version.String, Siblings: 1})
 		}
 		page.Next = keyspace.Position{Slot: k.Slot, After: k.Key}
 	}

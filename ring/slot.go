@@ -9,12 +9,20 @@ const Slots = 16384
 // key holds a non-empty {hash tag}, only the tag counts (Redis Cluster
 // specification, "Hash tags": from the first { to the first } after it).
 func Slot(key []byte) uint16 {
-	if open := bytes.IndexByte(key, '{'); open >= 0 {
-		if length := bytes.IndexByte(key[open+1:], '}'); length > 0 {
-			key = key[open+1 : open+1+length]
-		}
+	if tag, ok := HashTag(key); ok {
+		key = tag
 	}
 	return crc16(key) % Slots
+}
+
+// HashTag returns a key's hash tag, if it has one. All keys that begin with that key have the same tag.
+func HashTag(key []byte) (tag []byte, ok bool) {
+	if open := bytes.IndexByte(key, '{'); open >= 0 {
+		if length := bytes.IndexByte(key[open+1:], '}'); length > 0 {
+			return key[open+1 : open+1+length], true
+		}
+	}
+	return nil, false
 }
 
 // crc16Poly is the polynomial of CRC16-CCITT (XMODEM): no reflection, zero

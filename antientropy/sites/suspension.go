@@ -115,7 +115,7 @@ func (s *Sites) runSeals(ctx context.Context) error {
 // CheckReply fails if a suspension forbids a reply with cells. A node that is not known yet may be in any site.
 func (s *Sites) CheckReply(req *peer.Request) error {
 	switch req.Kind {
-	case peer.KindRead, peer.KindScan, peer.KindRows, peer.KindFields:
+	case peer.KindRead, peer.KindScan, peer.KindKeys, peer.KindRows, peer.KindFields:
 		r := s.ring()
 		if len(r.Suspensions()) == 0 || r.SiteOf(req.From.Name) != nil && r.IsLinked(r.SiteOf(req.From.Name)) {
 			return nil

@@ -1,6 +1,6 @@
 // Package keyspace runs the operations that cover many slots instead of one key:
 //
-//	scan.go    [Scanner.ScanPage], for SCAN and KEYS
+//	scan.go    [Scanner.ScanPage], for SCAN and KEYS; list.go reads its keys where the owners agree, as far as forecast.go says
 //	count.go   [Scanner.Count], for DBSIZE and INFO
 //	sweep.go   [Scanner.Sweep], for FLUSHDB and FLUSHALL
 //	expiry.go  notifications of keys that expire; expiry_index.go has their times

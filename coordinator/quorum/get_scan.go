@@ -15,8 +15,8 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
-// scanHedgeDelay is how long a page may take until another owner is asked for it.
-const scanHedgeDelay = 200 * time.Millisecond
+// ScanHedgeDelay is how long a page may take until another owner is asked for it.
+const ScanHedgeDelay = 200 * time.Millisecond
 
 // ErrLeaderMissed says that a leader which a [ScanQuorum] has to include has not answered.
 var ErrLeaderMissed = errors.New("the leader of a locked slot has not answered")
@@ -113,7 +113,7 @@ func (a pageAnswer) page() (wire.Page, error) {
 // scanPeerState hedges later than the Router does: a page takes longer than a read.
 type scanPeerState struct{ *route.Router }
 
-func (scanPeerState) HedgeDelay(string, uint8) time.Duration { return scanHedgeDelay }
+func (scanPeerState) HedgeDelay(string, uint8) time.Duration { return ScanHedgeDelay }
 
 // sendRequests sends the request to some owners.
 func (d *scanDriver) sendRequests(asks []get.Ask) {
@@ -131,12 +131,12 @@ func (d *scanDriver) recordPage(pos int, page wire.Page, err error) {
 	}
 }
 
-// run waits for R pages. With all, it also waits up to scanHedgeDelay for the other owners. Requests
+// run waits for R pages. With all, it also waits up to ScanHedgeDelay for the other owners. Requests
 // to busy owners outlast the deadline (wire.Patience).
 func (d *scanDriver) run(ctx context.Context, all bool) {
 	soon, last := time.Time{}, d.deadline.Add(wire.MaxBusy)
 	if all {
-		soon = time.Now().Add(scanHedgeDelay)
+		soon = time.Now().Add(ScanHedgeDelay)
 	}
 	timer := time.NewTimer(0)
 	defer timer.Stop()

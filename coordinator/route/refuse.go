@@ -43,6 +43,9 @@ func (rt *Router) answersFor(r *ring.Ring, kind uint8, body []byte) bool {
 	case peer.KindScan:
 		s, err := wire.DecodeScan(body)
 		return err != nil || s.Of != wire.ScanOwned || ownsAll(r, rt.opts.Self, s.First, s.Last)
+	case peer.KindKeys:
+		q, err := wire.DecodeKeysRequest(body)
+		return err != nil || !slices.ContainsFunc(q.Ranges, func(s wire.KeyRange) bool { return !ownsAll(r, rt.opts.Self, s.First, s.Last) })
 	case peer.KindRows:
 		first, last, _, err := wire.DecodeRowsRequest(body)
 		return err != nil || ownsAll(r, rt.opts.Self, first, last)

@@ -25,7 +25,7 @@
 //     invariant: read your writes). Package quorum of the coordinator sends the leaves.
 //   - A replica with the same leaf merges a write into the sender's copy of the cell instead of its own
 //     (replica/leaf_write.go; invariants: no lost writes, unique dots).
-//   - DBSIZE and backups take one owner's word for the owners with the same hash (coordinator/keyspace,
+//   - SCAN, DBSIZE and backups take one owner's word for the owners with the same hash (coordinator/keyspace,
 //     resp/backup), and eviction tells by the hash that a slot has not changed.
 //
 // The counts must be right too, because slots that they show as empty are skipped:

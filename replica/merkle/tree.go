@@ -156,6 +156,20 @@ func (t *Tree) RangeHash(first, last uint16) uint64 {
 	return d.Sum64()
 }
 
+// FoldLeaves returns the XOR of the leaves of those slots from first to last that may have cells of a database. So it is
+// equal at two replicas only if they have the same cells of that database. It costs a fraction of a RangeHash.
+func (t *Tree) FoldLeaves(first, last uint16, db uint8) (hash uint64) {
+	for slot := first; slot <= last; slot++ {
+		if s := &t.slots[slot]; s.cells.Load() == 0 || db > 0 && s.others.Load() == 0 {
+			continue
+		}
+		for leaf := range t.hash[slot] {
+			hash ^= t.hash[slot][leaf].Load()
+		}
+	}
+	return hash
+}
+
 // Changed returns an Uptime after which none of the slots first to last has changed. It is
 // an upper bound for the Changed that Slot returns for each of them, and much cheaper.
 func (t *Tree) Changed(first, last uint16) time.Duration {

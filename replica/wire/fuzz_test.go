@@ -36,6 +36,8 @@ func messages(t testing.TB) []message {
 	rows := append(codec.AppendBytes(codec.AppendBytes(nil, row), storage.AppendChecksummed(nil, row, cell.Bytes())), 0, 1)
 	leaves := merkle.Leaves{Slot: 7, Set: 5}
 	history := merkle.LeafHistory{Leaves: leaves, Changes: []merkle.LeafChange{{Row: rowkey.AppendCell(nil, 7, 0, key.Key), Delta: 3}}}
+	keys := KeysRequest{Ranges: []KeyRange{{First: 1, Last: 9, Listed: true}}, Now: 5, After: []byte("r"), Prefix: []byte("p"), Limit: 3}
+	keyList := KeyList{Hashes: []uint64{3}, Keys: []Key{key}, Shapes: []Shape{{Siblings: 2}}, Next: Position{Slot: 7, After: []byte("n")}}
 	return []message{
 		{"rows to ask for", AppendRowsRequest(nil, 1, 2, []byte("r")), func(b []byte) error { _, _, _, err := DecodeRowsRequest(b); return err }},
 		{"rows", rows, func(b []byte) error { _, err := DecodeRows(b, 7, 9); return err }},
@@ -46,6 +48,8 @@ func messages(t testing.TB) []message {
 		{"read", AppendRead(nil, []Query{{Key: key}}, true), func(b []byte) error { _, _, err := DecodeRead(b); return err }},
 		{"answers", AppendAnswers(nil, []Answer{{Status: Found, Cell: cell}, {Status: Delta, Cell: cell, Observed: cell.Context().Past}}), func(b []byte) error { _, err := DecodeAnswers(nil, b, 2); return err }},
 		{"scan", AppendScan(nil, ScanRequest{Last: 9, Limit: 3, After: []byte("r")}), func(b []byte) error { _, err := DecodeScan(b); return err }},
+		{"keys to list", AppendKeysRequest(nil, keys), func(b []byte) error { _, err := DecodeKeysRequest(b); return err }},
+		{"key list", AppendKeyList(nil, keyList), func(b []byte) error { _, err := DecodeKeyList(b, keys); return err }},
 		{"hint", appendHinted(nil, "n1", true, cells), func(b []byte) error { _, _, _, err := DecodeHint(b); return err }},
 		{"asks", AppendQueries(nil, []Query{{Key: key, Digest: 3}}), func(b []byte) error { _, err := DecodeQueries(b); return err }},
 		{"inspected", AppendInspected(nil, []Inspected{{Digest: 3, Dead: true, Recent: true}}), func(b []byte) error { _, err := DecodeInspected(b, 1); return err }},

@@ -28,6 +28,7 @@ func keys(c *dispatch.Caller, args [][]byte) any {
 	all := len(args[1]) == 1 && args[1][0] == '*'
 	prefix := command.GlobPrefix(args[1])
 	mine := c.SlotsSince(max(c.Session.ConnectedAt, c.Session.SlotsCheckedAt)) // unlike with SCAN, clients expect no duplicates
+	mine = slotsMatching(mine, args[1])
 	return spooled(c, func(found *output.Spool) error {
 		for at, done := (keyspace.Position{}), false; !done; {
 			page, err := scanPage(c, mine, prefix, at, keysPage)

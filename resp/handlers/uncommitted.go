@@ -82,7 +82,7 @@ func mergeUncommitted(c *dispatch.Caller, page *keyspace.KeyPage, at keyspace.Po
 			stored++
 		}
 		if kind, exists := version.KindNamed(string(types[i].Bytes())); exists {
-			now.Keys, now.Shapes = append(now.Keys, k), append(now.Shapes, keyspace.Shape{Kind: kind, Siblings: uncounted})
+			now.Keys, now.Shapes = append(now.Keys, k), append(now.Shapes, wire.Shape{Kind: kind, Siblings: uncounted})
 		}
 	}
 	keep(len(page.Keys))
@@ -95,7 +95,7 @@ func mergeUncommitted(c *dispatch.Caller, page *keyspace.KeyPage, at keyspace.Po
 const uncounted = -1
 
 // countSiblings returns how many siblings a string has, given its shape in a page.
-func countSiblings(c *dispatch.Caller, k wire.Key, shape keyspace.Shape) (int, error) {
+func countSiblings(c *dispatch.Caller, k wire.Key, shape wire.Shape) (int, error) {
 	if shape.Siblings != uncounted {
 		return shape.Siblings, nil
 	}

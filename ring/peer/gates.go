@@ -9,4 +9,6 @@ const (
 	VersionConditionalWrites Version = 11 // IFCONTEXT, KEEPTTL and an empty CONTEXT in DPUT and DDEL
 	VersionStrictKeys        Version = 11 // the setting strict-prefixes, KindStrictBarrier, and all that enforces strict keys
 	VersionSlices            Version = 11 // the internal command dynaring.slice
+	VersionKeyLists          Version = 11 // KindKeys
+	VersionShippedScans      Version = 11 // a shipped script may read the keyspace, because its coordinator checks for that
 )

@@ -70,16 +70,18 @@ func (c *Collection) fields(e *encoder) {
 }
 
 // fields reads what Collection.fields has appended. On entry, c has the fields that have a
-// Past.
-func (d *decoder) fields(c *Collection, format byte) {
+// Past. It stops after maxFields, and reports whether that was all.
+func (d *decoder) fields(c *Collection, format byte, maxFields int) (isWhole bool) {
 	if c.rowSet = d.uint32(); c.rowSet > 0 {
 		d.counts(c, format)
 	}
 	d.actorTable()
-	c.Fields = d.join(c.Fields, d.Count(minFieldBytes+minFieldVersionBytes))
+	n := d.Count(minFieldBytes + minFieldVersionBytes)
+	c.Fields = d.join(c.Fields, min(n, maxFields))
 	if c.rowSet == 0 {
 		c.recount()
 	}
+	return n <= maxFields
 }
 
 // join reads n fields, and merges them with past, the fields that have a Past. It works in

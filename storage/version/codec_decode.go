@@ -14,7 +14,7 @@ import (
 
 // DecodeCell decodes a complete encoding. The cell aliases b, which must not change afterwards.
 // It fails with [ErrCorrupt], and returns nil for no bytes.
-func DecodeCell(b []byte) (*Cell, error) { return decodeCell(b, nil) }
+func DecodeCell(b []byte) (*Cell, error) { return decodeCell(b, nil, math.MaxInt) }
 
 // DecodeStored is DecodeCell for a key's row, which may hold an outline.
 func DecodeStored(b []byte) (*Cell, error) {
@@ -39,10 +39,16 @@ func (buf *CellBuffer) Decode(b []byte) (*Cell, error) {
 		return DecodeStored(b)
 	}
 	buf.cell = singleCell{}
-	return decodeCell(b, buf)
+	return decodeCell(b, buf, math.MaxInt)
 }
 
-func decodeCell(b []byte, buf *CellBuffer) (*Cell, error) {
+// isCollectionFormat reports whether the first byte of an encoding is that of a cell with a collection.
+func isCollectionFormat(format byte) bool {
+	return format > formatCell && format <= formatExpiring && format != formatLongClock
+}
+
+// decodeCell leaves out a collection's fields beyond maxFields. Such a cell must not leave the package.
+func decodeCell(b []byte, buf *CellBuffer, maxFields int) (*Cell, error) {
 	if len(b) == 0 {
 		return nil, nil
 	}
@@ -58,7 +64,7 @@ func decodeCell(b []byte, buf *CellBuffer) (*Cell, error) {
 	if xxhash.Sum64(meta) != digest {
 		return nil, fmt.Errorf("%w: digest mismatch", ErrCorrupt)
 	}
-	collected := b[0] != formatCell && b[0] != formatLongClock
+	collected := isCollectionFormat(b[0])
 	table := actorTables.Get().(*[actorTableSize]vclock.Actor)
 	defer actorTables.Put(table)
 	d := decoder{Reader: codec.Read(meta), actors: table[:0], compact: b[0] != formatCell}
@@ -90,7 +96,9 @@ func decodeCell(b []byte, buf *CellBuffer) (*Cell, error) {
 		d.Check(collected || cell.Versions[i].Kind() == String)
 	}
 	if collected {
-		d.fields(cell.Collection, b[0])
+		if isWhole := d.fields(cell.Collection, b[0], maxFields); !isWhole && !d.Bad {
+			return cell, nil
+		}
 		cell.simple = cell.looksSimple()
 	}
 	d.Check(len(d.Rest) == 0 && (b[0] == formatCell || b[0] == cell.format()))
