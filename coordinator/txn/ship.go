@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file ships scripts to their data. A node that does not own a script's slot has no replica for a workspace. So
@@ -19,7 +20,8 @@ import (
 // commits the writes like any others, and so still has them before any disk does.
 //
 // The shipped scripts of a transaction run before its body. That is equivalent to any order, because a shipped script
-// may use only its own slot, and the body may use none of these slots.
+// may use only keys of its own slot, and the body may use none of these slots. A scan sees other slots too, but
+// is not isolated there.
 
 // shippedName is the first argument of a shipped script. The others, and the reply, are its [ScriptHost]'s concern.
 const shippedName = "dynaring.run"
@@ -92,6 +94,9 @@ func (t *Txn) ship(scripts []*Shipment) (culprit *Shipment, _ error) {
 	return nil, nil
 }
 
+// RerunUnshipped ends the attempt. In the next one, the body has to run all scripts itself.
+func (t *Txn) RerunUnshipped() error { return t.Abort(errShippedSlot) }
+
 // Guest is the [TwoPhase] of shipped scripts. It prepares their calls at this node, under their coordinator's locks.
 type Guest struct {
 	p       *Participant
@@ -128,6 +133,11 @@ func (g *Guest) CoordinatorOwns(slot uint16) bool {
 	return slices.Contains(g.p.router.Ring().Lookup(slot).Owners, g.req.Origin)
 }
 
+// CoordinatorSpeaks reports whether the coordinator understands a version of the protocol.
+func (g *Guest) CoordinatorSpeaks(v peer.Version) bool {
+	return g.p.router.Peers().Speaks(g.req.Origin, v)
+}
+
 // outcome returns what the commit has to know of the guest's writes.
 func (g *Guest) outcome(writes []wire.KeyedCell) shippedOutcome {
 	o := shippedOutcome{effects: g.effects.flags}
@@ -141,6 +151,9 @@ func (g *Guest) outcome(writes []wire.KeyedCell) shippedOutcome {
 
 // Prepare implements [TwoPhase].
 func (g *Guest) Prepare(ctx context.Context, b *Batch) error {
+	if len(b.Commands) == 0 { // only for the locks, which the coordinator holds
+		return nil
+	}
 	for _, u := range b.uses {
 		if !g.slots[u.key.Slot] {
 			return errNotShipped
@@ -179,8 +192,25 @@ func (g *Guest) Abort() []uint16 { return nil }
 // HasSlot implements [TwoPhase].
 func (g *Guest) HasSlot(slot uint16) bool { return g.slots[slot] }
 
-// LeadersIn implements [TwoPhase]. A host runs no command that reads the keyspace.
-func (g *Guest) LeadersIn(_, _ uint16) []string { return nil }
+// LeadersIn implements [TwoPhase].
+func (g *Guest) LeadersIn(first, last uint16) []string {
+	for slot := range g.slots {
+		if first <= slot && slot <= last {
+			return []string{""}
+		}
+	}
+	return nil
+}
 
-// Written implements [TwoPhase]. A host runs no command that reads the keyspace.
-func (g *Guest) Written(uint16) []wire.Key { return nil }
+// Written implements [TwoPhase]. It includes the keys that calls have only read: a scan then looks these up too.
+func (g *Guest) Written(slot uint16) (keys []wire.Key) {
+	if !g.slots[slot] {
+		return nil
+	}
+	for id := range g.blind {
+		if key := id.Key(); key.Slot == slot {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}

@@ -124,6 +124,9 @@ func (s *Runner) runJobs(c *dispatch.Caller, t *txn.Txn, jobs []*Job) error {
 		if err := run.runOrCollect(j); err != nil {
 			return err
 		}
+		if err := s.checkShippedScans(c, t, j, i); err != nil {
+			return err
+		}
 		if replies += len(j.reply.Bytes()); replies > maxBatchReplies && len(jobs) > 1 {
 			return errUnfit
 		}

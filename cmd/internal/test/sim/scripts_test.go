@@ -80,6 +80,37 @@ func TestScriptRunsAtItsSlot(t *testing.T) {
 	})
 }
 
+// A call without keys does not bring a script back to its client's node, where each later call would take a round trip.
+func TestScriptThatScansRunsAtItsSlot(t *testing.T) {
+	besideSlot(t, func(s *siteRun, node, near string) {
+		client := s.client(node)
+		for _, call := range []string{"'KEYS', '{far}old*'", "'KEYS', '*old'", "'SCAN', 0", "'DBSIZE'", "'RANDOMKEY'", "'SELECT', 0"} {
+			timed := func(calls string) time.Duration {
+				began := time.Now()
+				_, err := client.Do("EVAL", "redis.call("+call+") for i = 1, ARGV[1] do redis.call('INCR', KEYS[1] .. i) end return 1", "1", "{far}", calls)
+				succeed(t, err)
+				time.Sleep(time.Second) // the owners agree again
+				return time.Since(began) - time.Second
+			}
+			timed("1")
+			if one, many := timed("1"), timed("200"); many > 5*one {
+				t.Errorf("after %s, one call takes %v, and 200 take %v", call, one, many)
+			}
+		}
+
+		const ownWrites = `redis.call('DEL', '{far}1') redis.call('SET', '{far}new', 1) redis.call('DPUT', '{far}put', 1, 'W', 2)
+			return {#redis.call('KEYS', '{far}1'), #redis.call('KEYS', '{far}[np]*'), redis.call('DBSIZE')}`
+		if got := FormatReply(client.Do("EVAL", ownWrites, "1", "{far}")); got != "[(integer) 0 (integer) 2 (integer) 201]" {
+			t.Errorf("after its own writes, a script finds %s", got)
+		}
+		look := []string{"EVAL", "return #redis.call('KEYS', 'near*')", "1", "{far}"}
+		got := FormatReply(client.Pipeline(look, []string{"EVAL", "return redis.call('SET', KEYS[1], 1)", "1", near}, look))
+		if got != "[(integer) 0 OK (integer) 1]" {
+			t.Errorf("before and after a write in its pipeline, a script finds %s", got)
+		}
+	})
+}
+
 // A script has the same effects whether or not its leader can run it.
 func TestShippedScriptsBehaveAlike(t *testing.T) {
 	besideSlot(t, func(s *siteRun, node, near string) {
