@@ -89,8 +89,8 @@ func TestScriptThatScansRunsAtItsSlot(t *testing.T) {
 				began := time.Now()
 				_, err := client.Do("EVAL", "redis.call("+call+") for i = 1, ARGV[1] do redis.call('INCR', KEYS[1] .. i) end return 1", "1", "{far}", calls)
 				succeed(t, err)
-				time.Sleep(time.Second) // the owners agree again
-				return time.Since(began) - time.Second
+				defer time.Sleep(100 * time.Millisecond) // the owners agree again
+				return time.Since(began)
 			}
 			timed("1")
 			if one, many := timed("1"), timed("200"); many > 5*one {
