@@ -127,7 +127,8 @@ func TestScanOfLiveKeys(t *testing.T) {
 		g := startRig(t, storage.Options{Durability: storage.Interval}, Options{})
 		defer g.close()
 		var deleted, expired []Update
-		for i := range scan.MaxSkipped {
+		const dead = scan.MaxSkipped + 1 // a page that meets no further row is the last one
+		for i := range dead {
 			deleted = append(deleted, Update{Key: inSlot(1, i), Operation: &always{Kind: Delete}})
 			expired = append(expired, put(inSlot(2, i), "v"))
 			changeOf(expired[i]).Expiry = g.now() + 100
@@ -155,7 +156,7 @@ func TestScanOfLiveKeys(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		pages("looked at", 1)
-		if _, err := g.update(put(inSlot(1, scan.MaxSkipped), "v"), Update{Key: inSlot(3, 0), Operation: &always{Kind: Delete}}); err != nil {
+		if _, err := g.update(put(inSlot(1, dead), "v"), Update{Key: inSlot(3, 0), Operation: &always{Kind: Delete}}); err != nil {
 			t.Fatal(err)
 		}
 		pages("a slot with a key", 2)
