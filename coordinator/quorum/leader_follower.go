@@ -34,11 +34,12 @@ func (o *orderedRead) orderFor(it *readItem, now int64) wire.Order {
 }
 
 // redirectUnvouched redirects the reads whose merge would not be the state that the leader has vouched for. Any other replica
-// may have a later write, but lack one in between.
+// may have a later write, but lack one in between. A get whose leader has not answered also has the reads routed again that
+// merely share it: the other owners are still a quorum for those.
 func (o *orderedRead) redirectUnvouched() {
 	for n := range o.items {
 		it := &o.items[n]
-		if it.Leader == "" || it.group == nil {
+		if it.group == nil || it.Leader == "" && !it.group.LacksFirst() {
 			continue
 		}
 		vouched := it.group.FirstAnswer(it.at)
