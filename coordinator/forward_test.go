@@ -1,9 +1,11 @@
 package coordinator
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -69,6 +71,33 @@ func TestForwardNextOwner(t *testing.T) {
 			}
 		})
 	}
+}
+
+// An ordered read that every owner has refused once goes to the leader again, and to no fallback.
+func TestForwardStartsOver(t *testing.T) {
+	bubble(t, 5, Options{}, func(r *rig) {
+		out, p := r.outsider("k")
+		if _, err := out.set("k", "v"); err != nil {
+			t.Fatal(err)
+		}
+		var asked []string
+		r.setFate(func(_, to string, kind uint8) fate {
+			if kind != peer.KindExec {
+				return fate{}
+			}
+			if asked = append(asked, to); len(asked) > len(p.Owners) {
+				return fate{}
+			}
+			return fate{refuse: peer.ErrOverloaded}
+		})
+		get := forward.Command{Slot: key("k").Slot, Key: key("k"), Class: command.Reading, Args: bytes.Fields([]byte("GET k")), Ordered: true, NoHedge: true}
+		x := &forward.Exec{Commands: []forward.Command{get}}
+		out.Forward(context.Background(), p.Owners[0], x)
+		if got := x.Commands[0]; got.Err != nil || string(got.Reply) != "v" {
+			t.Errorf("%q, %v", got.Reply, got.Err)
+		}
+		r.want("the nodes asked", fmt.Sprint(asked), fmt.Sprint(append(slices.Clone(p.Owners), p.Owners[0])))
+	})
 }
 
 // A command may be rerouted to its own origin.

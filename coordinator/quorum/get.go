@@ -79,7 +79,7 @@ func (d *reader) lookUpReads(ctx context.Context, reads []Read) {
 		p := d.view.Ring.Lookup(r.Key.Slot)
 		it := d.addItem(r, p)
 		it.need, it.isStrict = q.readQuorum(r, p)
-		it.needsNoPeer = it.need == 1 && it.isOwner && q.selfIsQuorum(p)
+		it.needsNoPeer = it.need == 1 && it.isOwner && r.Leader == "" && q.selfIsQuorum(p)
 		q.reportWeakRead(r.Key.Slot, it.need, p)
 	}
 }

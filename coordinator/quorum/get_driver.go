@@ -107,7 +107,7 @@ func (d *reader) Reset() {
 		c.got, c.Body, c.Err = emptied(c.got), route.KeepSmall(c.Body), nil
 	}
 	d.items, d.own, d.queries, d.answers = emptied(d.items), emptied(d.own), emptied(d.queries), emptied(d.answers)
-	d.groups, d.calls, d.buf = d.groups[:0], d.calls[:0], route.KeepSmall(d.buf)
+	d.groups, d.calls, d.buf, d.awaitedRepairs = d.groups[:0], d.calls[:0], route.KeepSmall(d.buf), nil
 	d.readOptions, d.view, d.askedAt, d.loaded, d.fetched, d.encoded = readOptions{}, route.View{}, time.Time{}, 0, 0, encoded{}
 }
 
@@ -127,14 +127,15 @@ func (d *reader) addItem(r *Read, p *ring.Preference) *readItem {
 
 // askReplicas returns when each key has the answers that it needs or can get, or the time is over.
 func (d *reader) askReplicas(ctx context.Context) {
-	rerouteBy := route.Earlier(d.began.Add(route.RingPatience), d.Last.Add(-d.q.router.Timeout()))
+	began := time.Now() // the wait for paused owners does not count
+	rerouteBy := route.Earlier(began.Add(route.RingPatience), d.Last.Add(-d.q.router.Timeout()))
 	for groups := d.groupItems(rerouteBy); len(groups) > 0; groups = d.groupItems(rerouteBy) {
 		d.runGets(ctx, groups)
 		again := d.closeGroups(groups)
 		if len(again) == 0 {
 			return
 		}
-		if !d.q.router.AwaitReroute(ctx, &route.NoQuorumError{NotOwner: true}, d.view.Ring, d.began) {
+		if !d.q.router.AwaitReroute(ctx, &route.NoQuorumError{NotOwner: true}, d.view.Ring, began) {
 			rerouteBy = time.Time{} // only the last try is sloppy
 		}
 		d.reroute(again)

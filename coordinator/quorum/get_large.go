@@ -116,18 +116,27 @@ func (it *readItem) canAskForFields() bool {
 	return len(it.Projection.Names) > 0 || it.Projection.IsWhole() || !it.local.IsHead()
 }
 
-// fetchOnce returns the whole cell of a peer that has sent its head. Concurrent reads that have been sent the same head
+// fetched is the outcome of a fetch.
+type fetched struct {
+	cell *version.Cell
+	from string
+}
+
+// fetchOnce returns the whole cell of a peer that has sent its head, or a later cell of that peer. Concurrent reads of a key
 // share one fetch, which ends when the local replica has merged the cell.
 func (d *reader) fetchOnce(ctx context.Context, c *readCall, key wire.Key, head *version.Cell) (*version.Cell, error) {
 	for {
 		own := false
 		got, err, _ := d.q.fetches.Do(fmt.Sprintf("%d %s", key.DB, key.Key), func() (any, error) {
 			own = true
-			return d.fetchCell(ctx, c, key, head)
+			cell, err := d.fetchCell(ctx, c, key, head)
+			return fetched{cell, c.Node}, err
 		})
-		switch cell := got.(*version.Cell); {
-		case own, err == nil && cell.Digest() == head.Digest():
-			return cell, err
+		f := got.(fetched)
+		isAnswer := f.cell.Digest() == head.Digest() || f.from == c.Node && f.cell.Covers(head)
+		switch {
+		case own, err == nil && isAnswer:
+			return f.cell, err
 		case !time.Now().Before(d.Last):
 			return nil, errors.Join(err, peer.ErrTimeout)
 		}

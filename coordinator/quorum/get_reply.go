@@ -51,7 +51,6 @@ func (d *reader) repairReplicas(ctx context.Context) {
 	}
 	if len(d.awaitedRepairs) > 0 {
 		d.q.sendRepairs(d.awaitedRepairs, time.Now().Add(d.q.router.Timeout()/2))
-		d.awaitedRepairs = nil
 	}
 	for n := range d.items {
 		if it := &d.items[n]; it.postponed && it.Err == nil {

@@ -88,7 +88,7 @@ func (o *orderedRead) retakeOrDefer(items []readItem) {
 // while the others are only prepared here. The transaction is then past its commit point, and the snapshot
 // waits for the rest. It never waits for a transaction that is still running.
 func (o *orderedRead) retakeSnapshot(items []readItem) {
-	slot := items[0].Key.Slot
+	slot, epoch := items[0].Key.Slot, o.q.leadership.Epoch()
 	for len(items) > 1 || items[0].Ordered {
 		if err := o.awaitHeld(items); err != nil {
 			failItems(items, err)
@@ -111,6 +111,10 @@ func (o *orderedRead) retakeSnapshot(items []readItem) {
 		select {
 		case <-released:
 		case <-time.After(time.Until(o.Last)):
+		}
+		if items[0].Ordered && !o.bypass && o.q.leadership.Epoch() != epoch { // a failover decides those writes
+			failItems(items, &route.RedirectError{})
+			return
 		}
 	}
 }
