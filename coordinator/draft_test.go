@@ -88,6 +88,27 @@ func TestPatchesOfABatchShareOneVersion(t *testing.T) {
 	})
 }
 
+// The patches of a draft count as one write towards the time that the owners get.
+func TestPatchesOfABatchTakeTheTimeOfOne(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, Options{}, func(r *rig) {
+		do, pipeline := r.client(), r.pipelines(false)
+		leader, _, _ := r.ownersOf("{t}")
+		do(leader, "SETRANGE {t}a 1000000 x")
+		do(leader, "SETRANGE {t}b 1000000 x")
+		var lines []string
+		for range 500 {
+			lines = append(lines, "BITFIELD {t}a INCRBY u8 0 1", "BITFIELD {t}b INCRBY u8 0 1")
+		}
+		r.setFate(func(_, _ string, _ uint8) fate { return fate{loseReply: true} })
+		began := time.Now()
+		pipeline(leader, lines...)
+		if took := time.Since(began); took > 20*time.Second {
+			t.Errorf("without a quorum, the pipeline has ended after %v", took)
+		}
+	})
+}
+
 // A patch in place changes no earlier reply, and nothing outside of its transaction.
 func TestPatchesChangeOnlyTheirDraft(t *testing.T) {
 	t.Parallel()

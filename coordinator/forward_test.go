@@ -96,7 +96,9 @@ func TestForwardStartsOver(t *testing.T) {
 		if got := x.Commands[0]; got.Err != nil || string(got.Reply) != "v" {
 			t.Errorf("%q, %v", got.Reply, got.Err)
 		}
-		r.want("the nodes asked", fmt.Sprint(asked), fmt.Sprint(append(slices.Clone(p.Owners), p.Owners[0])))
+		if want := append(slices.Clone(p.Owners), p.Owners[0]); !slices.Equal(asked, want) {
+			t.Errorf("asked %v, want %v", asked, want)
+		}
 	})
 }
 

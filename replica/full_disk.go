@@ -93,7 +93,7 @@ func (g *group) admitHeld(w *work) error {
 	}
 	size := 0
 	for n := range w.ops {
-		if u := &w.update.Ops[w.at(n)]; !u.Frees {
+		if u := &w.update.Ops[w.at(n)]; !u.Frees && !u.Amends {
 			size += len(u.Delta.Bytes())
 		}
 	}
@@ -109,7 +109,9 @@ func (w work) isGrowingTxn() bool {
 func (g *group) admitTxn(w *work) error {
 	txn := fulldisk.Txn{MayGrow: true, SizeChange: g.sizes.SizeChange}
 	for n := range w.ops {
-		txn.Bytes += len(w.update.Ops[w.at(n)].Delta.Bytes())
+		if u := &w.update.Ops[w.at(n)]; !u.Amends {
+			txn.Bytes += len(u.Delta.Bytes())
+		}
 	}
 	verdict := fulldisk.Decide(txn)
 	for n := range w.ops {

@@ -33,6 +33,9 @@ func (b *batch) collectDeltas() (bytes int) {
 		if u.Base != nil {
 			b.states[key].base = u.Base
 		}
+		if u.Amends { // its bytes are counted
+			continue
+		}
 		bytes += len(u.Next.Bytes()) + u.Delta.NumFields()*fieldCost
 		if u.Next.IsSiblingOutline() { // an owner may have yet to give the siblings their rows
 			bytes += u.Next.OmittedBytes()

@@ -131,6 +131,6 @@ func DecodeKeyList(body []byte, q KeysRequest) (l KeyList, err error) {
 		l.Keys[i] = Key{Slot: r.slot(), DB: q.DB, Key: r.Bytes()}
 		l.Shapes[i] = Shape{Kind: version.Kind(r.Byte()), Siblings: int(r.Uint())}
 	}
-	l.Next = Position{Slot: uint16(r.UpTo(storage.Slots)), After: r.Bytes()}
+	l.Next = Position{Slot: uint16(r.UpTo(storage.Slots)), After: bytes.Clone(r.Bytes())} // a cursor must not keep the page
 	return l, r.end("list of keys")
 }
