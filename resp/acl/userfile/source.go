@@ -155,7 +155,7 @@ func readLines(file string) ([]acl.Line, error) {
 		case strings.Contains(line, "\x00"):
 			return nil, fmt.Errorf("%s:%d: it has a zero byte: save the file as UTF-8", file, l.Number)
 		case noBreakSpace.MatchString(line):
-			return nil, fmt.Errorf("%s:%d: it has a no-break space: write a plain blank", file, l.Number)
+			return nil, fmt.Errorf("%s:%d: it has a no-break space: write a plain space", file, l.Number)
 		}
 	}
 	return lines, nil

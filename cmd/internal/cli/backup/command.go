@@ -25,7 +25,7 @@ import (
 const standardStream = "-"
 
 const help = `The cluster keeps serving. The backup is an RDB file, which dynaring restore and
-redis-server load. It gets its name only when it is whole. TARGET is one of:
+redis-server load. It gets its name only once it is complete. TARGET is one of:
 
   FILE                   replaced if it exists; gzipped if it ends in .gz
   FOLDER/                a new file, named after the cluster and the time

@@ -19,7 +19,7 @@ import (
 // This file has the commands that change a cluster's members.
 
 // errNotConfirmed is the error of a change without --yes.
-var errNotConfirmed = errors.New("nothing was changed: say --yes to do it")
+var errNotConfirmed = errors.New("nothing was changed: add --yes to do it")
 
 // membersCommands returns the commands leave, remove, replace and set.
 func (a commands) membersCommands() []*ffcli.Command {
@@ -27,33 +27,33 @@ func (a commands) membersCommands() []*ffcli.Command {
 	var weight countFlag
 	var zone string
 	forced := func(fs *flag.FlagSet) {
-		fs.BoolVar(&force, "force", false, "although fewer members stay than there are copies, writes may be lost,\nor a disk would be full")
+		fs.BoolVar(&force, "force", false, "go ahead even if fewer than N nodes remain, writes may be lost,\nor a disk would be full")
 	}
 	leave := func(fs *flag.FlagSet) {
 		forced(fs)
-		fs.BoolVar(&cancel, "cancel", false, "take it back, before its data are handed over: the node stays")
+		fs.BoolVar(&cancel, "cancel", false, "cancel the leave, unless the node has handed over its data")
 	}
 	replace := func(fs *flag.FlagSet) {
-		fs.BoolVar(&force, "force", false, "NEW joins although its disk would be full")
-		fs.BoolVar(&cancel, "cancel", false, "take it back, before NEW has joined: OLD stays")
+		fs.BoolVar(&force, "force", false, "let NEW join even if its disk would be full")
+		fs.BoolVar(&cancel, "cancel", false, "cancel the replacement, unless NEW has joined")
 	}
 	set := func(fs *flag.FlagSet) {
-		fs.BoolVar(&force, "force", false, "although a disk would be full")
-		fs.Var(&weight, "weight", "`NUMBER` its share of the slots, beside the others'")
-		fs.StringVar(&zone, "zone", "", "`NAME` its failure domain: copies are kept in different zones")
+		fs.BoolVar(&force, "force", false, "go ahead even if a disk would be full")
+		fs.Var(&weight, "weight", "`NUMBER` its share of the data, relative to the other nodes")
+		fs.StringVar(&zone, "zone", "", "`NAME` its failure domain: replicas are kept in different zones")
 	}
 	return []*ffcli.Command{
 		a.changeCommand(change{
 			name: "leave", args: []string{"NAME"}, flags: leave, gone: true, cancel: &cancel,
-			help: "Have the others take over what a node owns; it stops then.",
+			help: "Decommission a node: it hands over its data, and stops.",
 		}),
 		a.changeCommand(change{
 			name: "remove", args: []string{"NAME"}, flags: forced,
-			help: "Give up a node that is dead, with what it holds.",
+			help: "Drop a dead node, and copy its keys from the other replicas.",
 		}),
 		a.changeCommand(change{
 			name: "replace", args: []string{"OLD", "NEW"}, flags: replace, cancel: &cancel,
-			help: "Have a new node take over the slots of another, as soon as it joins.",
+			help: "Replace a node: the new one takes over its slots when it joins.",
 		}),
 		a.changeCommand(change{
 			name: "set", args: []string{"NAME"}, options: " [--weight NUMBER] [--zone NAME]", flags: set,
@@ -81,7 +81,7 @@ func (a commands) changeCommand(c change) *ffcli.Command {
 	c.flags(fs)
 	command.Options = readsEnvironmentItself
 	if c.gone {
-		fs.DurationVar(&wait, "wait", 24*time.Hour, "`DURATION` how long to wait until it has stopped; it goes on without")
+		fs.DurationVar(&wait, "wait", 24*time.Hour, "`DURATION` how long to wait for the node to stop; the leave\ncontinues after that")
 	}
 	command.Exec = func(ctx context.Context, args []string) error {
 		words, names, err := c.words(fs, args)
@@ -177,7 +177,7 @@ func (c change) next(names []string) string {
 	case c.cancelled() && c.name == "leave":
 		return names[0] + " stays, and takes back what it has handed over, see dynaring cluster status"
 	case c.cancelled():
-		return names[0] + " stays, and nobody is to take its place any more"
+		return names[0] + " stays, and its replacement is cancelled"
 	case c.name == "replace":
 		return fmt.Sprintf("now start %s with --join, and it takes the place of %s, with that node's weight and zone", names[1], names[0])
 	}

@@ -25,7 +25,7 @@ type commands cli.Output
 // Command returns `dynaring cluster`.
 func Command(out cli.Output) *ffcli.Command {
 	a := commands(out)
-	return cli.Group("dynaring cluster", "Found a cluster, ask it about itself, and change its members.", append(a.membersCommands(),
+	return cli.Group("dynaring cluster", "Create a cluster, show its status, and change its members.", append(a.membersCommands(),
 		a.siteCommand(),
 		a.initCommand(),
 		a.statusCommand(),

@@ -18,8 +18,8 @@ const initTimeout = 20 * time.Second
 
 // initCommand founds a cluster.
 func (a commands) initCommand() *ffcli.Command {
-	c, node := nodeCommand("init", "[-a HOST:PORT]", "Found a new cluster, once, when its nodes are started.")
-	c.LongHelp = `Start all nodes with the same --join, which lists them; then say this once, to any one
+	c, node := nodeCommand("init", "[-a HOST:PORT]", "Create a new cluster from its running nodes.")
+	c.LongHelp = `Start all nodes with the same --join, which lists them; then run this once, at any one
 of them. More than half of the listed nodes have to run. All that answer own their
 slots from the start, and the others join when they are started. Where there is a
 cluster already, it says so and changes nothing: it does no harm to repeat it.

@@ -28,7 +28,7 @@ const (
 // awaitDeparture waits until a node has left and stopped. An error ends only the wait, not the
 // departure.
 func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name string, until time.Time) error {
-	fmt.Fprintf(a.Stdout, "%s is leaving: the others take over what it owns\n", name)
+	fmt.Fprintf(a.Stdout, "%s is leaving: the other nodes take over its slots\n", name)
 	var last report.Status
 	var leaver report.Member
 	saidDown, saidStalls := false, map[string]bool{}
@@ -52,7 +52,7 @@ func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name str
 		}
 		if report.IsDown(m) && !saidDown {
 			saidDown = true
-			fmt.Fprintf(a.Stdout, "%s is down: the others take over what it owned, but it is a member until it is started again and leaves by itself. If it is gone for good: %s\n",
+			fmt.Fprintf(a.Stdout, "%s is down: the other nodes take over its slots, but it is a member until it is started again and leaves by itself. If it is gone for good: %s\n",
 				name, report.ChangeCommand(t.Args(), "remove "+name))
 		}
 		for _, f := range slices.Concat(s.LackOfRoom(), s.StallFindings()) {

@@ -28,7 +28,7 @@ func (a commands) planCommand() *ffcli.Command {
 	c.Options = readsEnvironmentItself
 	c.LongHelp = `With several nodes to join, give --weight and --zone once for all, or once for each:
   dynaring cluster plan join n4 --zone a n5 --zone b`
-	fs.Func("weight", "`NUMBER` with join and set: its share of the slots, beside the others'", func(s string) error {
+	fs.Func("weight", "`NUMBER` with join and set: its share of the data, relative to the other nodes", func(s string) error {
 		weights = append(weights, strings.TrimSpace(s))
 		return new(countFlag).Set(s)
 	})
@@ -36,7 +36,7 @@ func (a commands) planCommand() *ffcli.Command {
 		zones = append(zones, s)
 		return nil
 	})
-	fs.BoolVar(&force, "force", false, "with leave and remove: although fewer members stay than there are copies")
+	fs.BoolVar(&force, "force", false, "with leave and remove: even if fewer than N nodes remain")
 	c.Exec = func(ctx context.Context, args []string) error {
 		if err := readEnvironment(fs); err != nil {
 			return err
@@ -192,7 +192,7 @@ func printPlan(w io.Writer, plan report.Record) error {
 	case least < time.Second:
 		takes = ", in less than a second"
 	default:
-		takes = fmt.Sprintf(", in %v at least, at the pace that background work has now", least.Round(time.Second))
+		takes = fmt.Sprintf(", in %v at least, at the current rate of background work", least.Round(time.Second))
 	}
 	switch bytes := plan.Number("bytes"); {
 	case moves == 0:

@@ -30,7 +30,7 @@ n1    a     1       128        64
 FROM  TO  SLOTS  BYTES
 n1    n2  64     3.0 MiB
 
-About 3.0 MiB would move, in 1s at least, at the pace that background work has now.
+About 3.0 MiB would move, in 1s at least, at the current rate of background work.
 The fullest node would own 1.02 times the mean of its weight (now 1.00).
 Every key would be in 2 zones or more (now 1).
 `

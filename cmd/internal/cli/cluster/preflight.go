@@ -28,16 +28,16 @@ func (a commands) preflightCommand() *ffcli.Command {
 	p := preflight{out: a.Stdout}
 	c, node := nodeCommand("preflight", "[-a HOST:PORT] [--wait 30s] [--nodes NAME,… | --zone ZONE]", "Check that a rolling restart can begin.")
 	c.LongHelp = `It fails while stopping one more node could cost a quorum: a member is down, is not
-reached by all others, cannot serve, or has yet to catch up. With --nodes or --zone, it
+reached by all others, cannot serve, or is still catching up. With --nodes or --zone, it
 looks only at the slots of those members, which are to stop together.`
 	c.FlagSet.Func("nodes", "`NAME,…` the members that are to stop", setOnce(&p.nodes))
 	c.FlagSet.Func("zone", "`ZONE` whose members are to stop", setOnce(&p.zone))
 	c.FlagSet.DurationVar(&p.wait, "wait", 0, "`DURATION` how long to wait for it; 0s: ask once")
 	c.FlagSet.BoolVar(&p.skipUnreachable, "skip-unreachable", false,
 		"succeed if no node answers, or none can serve every key:\nthe restart may be the repair")
-	c.FlagSet.IntVar(&p.replicas, "replicas", 0, "`NUMBER` of the nodes after the change: if that adds some, full disks\nare no obstacle")
+	c.FlagSet.IntVar(&p.replicas, "replicas", 0, "`NUMBER` of nodes after the change: if nodes are added, full\ndisks do not fail the check")
 	c.FlagSet.BoolVar(&p.releaseOnly, "release-only", false,
-		"check only that this program could take the members' place:\nthat it opens their data, and works beside them")
+		"check only that the members can restart with this binary:\nthat it opens their data, and is compatible with their release")
 	c.Options = readsEnvironmentItself
 	exec := withTarget(node, func(ctx context.Context, t connect.Target) error {
 		if p.namesMembers() && (p.skipUnreachable || p.replicas > 0) {
@@ -158,7 +158,7 @@ func (p *preflight) checkRelease(s report.Status, err error) error {
 			return fmt.Errorf("%s has data format %d, and this release opens only those up to %d: to go back, restore a backup into a new cluster",
 				m.Name, m.Format, storage.Format)
 		case oldest > peer.Newest:
-			return fmt.Errorf("%s runs %s, which does not work beside this release: go back one release at a time", m.Name, m.Version)
+			return fmt.Errorf("%s runs %s, which is not compatible with this release: go back one release at a time", m.Name, m.Version)
 		}
 	}
 	fmt.Fprintln(p.out, "this release can take the place of every member")

@@ -32,7 +32,7 @@ func TestPreflight(t *testing.T) {
 		{[]string{"n1 down"}, true, "error: a rolling restart could cost the quorum now: n1 is down"},
 		{[]string{"n1 down", "EOF", "n1 condition loading", ""}, false, "can begin"},
 		{[]string{"n2 condition disk-full"}, true, "now: n2 cannot serve (disk full)"},
-		{[]string{"n2 slots 0\nn2 coming 16384"}, true, "now: some keys lack a copy"},
+		{[]string{"n2 slots 0\nn2 coming 16384"}, true, "now: some keys lack a replica"},
 		{[]string{"n2 coming 100\nn3 leaving yes"}, false, "can begin"},
 		{[]string{"EOF", "EOF", "n1 down"}, true, "now: n1 is down"},
 		{[]string{"n1 down", "EOF"}, true, "error: cannot tell"},

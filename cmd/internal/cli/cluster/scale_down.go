@@ -38,7 +38,7 @@ func (a commands) scaleDownCommand() *ffcli.Command {
 		wait                 time.Duration
 	)
 	c, node := nodeCommand("scale-down", "STATEFULSET --replicas NUMBER [-a HOST:PORT] --yes",
-		"Have the nodes leave that a StatefulSet is about to lose.")
+		"Decommission the nodes that a StatefulSet is about to remove.")
 	c.LongHelp = `The members STATEFULSET-0, STATEFULSET-1 and so on stay, up to --replicas of them. Those
 with higher numbers leave, and the command returns when their data has moved. Members with
 other names stay. It is safe to repeat.`
@@ -47,7 +47,7 @@ other names stay. It is safe to repeat.`
 	fs.IntVar(&current, "current-replicas", 0, "`NUMBER` of the pods now, for --skip-unreachable")
 	fs.BoolVar(&skipUnreachable, "skip-unreachable", false,
 		"succeed if the cluster cannot be asked, and --current-replicas\nis at most --replicas; without it, if the host of -a does not exist")
-	fs.DurationVar(&wait, "wait", 24*time.Hour, "`DURATION` how long to wait until they have left; they go on without")
+	fs.DurationVar(&wait, "wait", 24*time.Hour, "`DURATION` how long to wait for the nodes to leave; they\ncontinue after that")
 	fs.BoolVar(&yes, "yes", false, "do it")
 	c.Exec = func(ctx context.Context, args []string) error {
 		names, err := parseInterspersed(fs, args)
@@ -156,13 +156,13 @@ func (set statefulSet) surplus(s report.Status) (all, untold []string, err error
 	}
 	switch copies := s.N; {
 	case len(untold) > 0 && staying < copies:
-		return nil, nil, fmt.Errorf("without %s there are %d members, and the cluster keeps %d copies of everything: keep more replicas",
+		return nil, nil, fmt.Errorf("without %s there are %d members, and the cluster keeps %d copies of every key: keep more replicas",
 			strings.Join(all, ", "), staying, copies)
 	case len(surplusDown) > 0:
 		return nil, nil, obstacle{fmt.Errorf("%s is down, and so cannot hand over its data: start its pod again. If it is gone for good: %s",
 			surplusDown[0], report.ChangeCommand("", "remove "+surplusDown[0]))}
 	case len(untold) > 0 && staying-len(stayingDown) < copies:
-		return nil, nil, obstacle{fmt.Errorf("%s would have to wait for %s, down now: mend that first",
+		return nil, nil, obstacle{fmt.Errorf("%s would have to wait for %s, down now: fix that first",
 			strings.Join(untold, ", "), strings.Join(stayingDown, ", "))}
 	}
 	return all, untold, nil

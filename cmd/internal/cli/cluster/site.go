@@ -26,9 +26,9 @@ func (a commands) siteCommand() *ffcli.Command {
 			name: "add", args: "NAME", options: " --home SITE|none [--this NAME] [--nodes NUMBER]", outcome: siteAdded,
 			help: "Add a site. Its nodes join with --site NAME, and copy all data.",
 			flags: func(fs *flag.FlagSet) {
-				fs.String("home", "", "`SITE` that alone writes the databases that have no home yet, as locks and\nqueues need; none: every site writes them")
+				fs.String("home", "", "`SITE` the only site that writes databases without a home yet, as locks and\nqueues need; none: every site writes them")
 				fs.String("this", "", "`NAME` for the existing site, if it has none yet")
-				fs.Var(new(countFlag), "nodes", "`NUMBER` of nodes that must join before it copies; by default one for each copy of a key")
+				fs.Var(new(countFlag), "nodes", "`NUMBER` of nodes that must join before the site copies the data\n(default: the number of replicas)")
 			},
 		}),
 		a.siteChangeCommand(siteChange{
@@ -45,7 +45,7 @@ func (a commands) siteCommand() *ffcli.Command {
 			help: "Let only one site write some databases, for queues and locks.",
 			long: "DATABASES is a list such as 1, 0,2-5 or all. With the NAME none, every site may\nwrite them again.",
 			flags: func(fs *flag.FlagSet) {
-				fs.Bool("force", false, "the old home is lost: take it at once, although a lock may be held twice")
+				fs.Bool("force", false, "the old home is lost: fail over at once, although two clients\nmay then hold the same lock")
 			},
 		}),
 	)
@@ -69,7 +69,7 @@ func (a commands) siteChangeCommand(c siteChange) *ffcli.Command {
 	fs.BoolVar(&yes, "yes", false, "do it")
 	if c.outcome != nil {
 		c.flags(fs)
-		fs.DurationVar(&wait, "wait", 24*time.Hour, "`DURATION` how long to wait until it is complete; it goes on without")
+		fs.DurationVar(&wait, "wait", 24*time.Hour, "`DURATION` how long to wait for the change; it continues\nafter that")
 	}
 	command.Exec = func(ctx context.Context, args []string) error {
 		args, err := parseInterspersed(fs, args)

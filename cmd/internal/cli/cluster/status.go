@@ -73,8 +73,8 @@ func (a commands) statusCommand() *ffcli.Command {
 code:
   0  all is well
   1  the node could not be asked
-  2  nothing to do but wait: data is on its way to where it belongs
-  3  something is to be done
+  2  nothing to do but wait: data is still being moved or repaired
+  3  action is needed: the output says what to do
 
 For programs, every field as JSON: redis-cli --json DCLUSTER STATUS`
 	c.Exec = withTarget(node, func(ctx context.Context, t connect.Target) error {

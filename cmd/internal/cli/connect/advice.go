@@ -76,7 +76,7 @@ func (t Target) replyAdvice(err error) string {
 	case redis.HasErrorPrefix(err, "NOPERM"):
 		return t.permissionAdvice(err)
 	case strings.Contains(err.Error(), "OOM command not allowed"): // also within EXECABORT
-		return "OOM: it is full: raise its max-data (in Redis: maxmemory), or set that bound after the move"
+		return "OOM: it is full: raise its max-data (in Redis: maxmemory), or set that limit after the move"
 	case strings.Contains(err.Error(), "NOREPLICAS Not enough"): // also within EXECABORT
 		return "NOREPLICAS: it has too few replicas for its min-replicas-to-write: add nodes or bring them back, " +
 			"or start it for the move with --redis-config 'min-replicas-to-write 0' (Redis: --min-replicas-to-write 0)"
@@ -123,7 +123,7 @@ func (t Target) tlsAdvice(err error) string {
 		return "the node wants a client certificate: give it with --cert and --key"
 	case strings.Contains(alert, "certificate"):
 		return fmt.Sprintf("the node refuses the certificate in --cert %s (%s): it has to be valid now, for clients, "+
-			"and signed by an authority in the node's tls-ca-cert-file", t.flags.Cert, alert)
+			"and signed by a CA in the node's tls-ca-cert-file", t.flags.Cert, alert)
 	case alert != "":
 		return "the node refuses the TLS handshake (" + alert + "): see its log"
 	case inHandshake:
@@ -153,9 +153,9 @@ func (t Target) verificationAdvice(e *tls.CertificateVerificationError) string {
 	_, unknown := errors.AsType[x509.UnknownAuthorityError](e)
 	switch {
 	case unknown && t.flags.CACert == "":
-		return fmt.Sprintf("the node's certificate is signed by an unknown authority, %q: give its certificate with --cacert", leaf.Issuer)
+		return fmt.Sprintf("the node's certificate is signed by an unknown CA, %q: give its certificate with --cacert", leaf.Issuer)
 	case unknown:
-		return fmt.Sprintf("the node's certificate is signed by %q, and --cacert %s holds another authority", leaf.Issuer, t.flags.CACert)
+		return fmt.Sprintf("the node's certificate is signed by %q, and --cacert %s holds another CA", leaf.Issuer, t.flags.CACert)
 	}
 	return "the node's certificate is refused: " + e.Err.Error()
 }

@@ -185,7 +185,7 @@ func TestConnecting(t *testing.T) {
 		{Flags{Node: secure, Insecure: true, Cert: cert, Key: key}, "<nil>"},
 		{Flags{Node: secure}, "add --tls"},
 		{Flags{Node: secure, TLS: true}, "give its certificate with --cacert"},
-		{Flags{Node: secure, CACert: other}, "holds another authority"},
+		{Flags{Node: secure, CACert: other}, "holds another CA"},
 		{Flags{Node: secure, CACert: cert, ServerName: "n9"}, `is for ["127.0.0.1"], not for n9`},
 		{Flags{Node: secure, CACert: cert}, "a client certificate"},
 		{Flags{Node: secure, CACert: cert, Cert: other, Key: otherKey}, "--cert"},

@@ -42,7 +42,7 @@ func (f *Flags) Register(fs *flag.FlagSet) {
 	fs.StringVar(&f.User, "user", "", "`NAME` the user to log in as")
 	fs.StringVar(&f.Password, "pass", "", "`PASSWORD` its password; better as DYNARING_PASS or "+redisCLIPassword+", unseen")
 	fs.BoolVar(&f.TLS, "tls", false, "connect by TLS; each flag below implies it")
-	fs.StringVar(&f.CACert, "cacert", "", "`FILE` PEM: the authority of the node's certificate\n(default: the authorities of this machine)")
+	fs.StringVar(&f.CACert, "cacert", "", "`FILE` PEM: the CA of the node's certificate\n(default: the system's CAs)")
 	fs.StringVar(&f.Cert, "cert", "", "`FILE` PEM: a client certificate")
 	fs.StringVar(&f.Key, "key", "", "`FILE` PEM: its key (default: in the file of --cert)")
 	fs.StringVar(&f.ServerName, "sni", "", "`NAME` the name in the node's certificate (default: the host of -a)")

@@ -55,7 +55,7 @@ func Command(out cli.Output) *ffcli.Command {
 	fs.BoolVar(&o.replace, "replace", false, "overwrite keys that TO has already; with --follow, go on although TO\nmay be in use, or FROM has lost its keys")
 	fs.Func("db", "`NUMBERS` only these databases, as in 0,2, and no function libraries", o.databases.Add)
 	fs.StringVar(&o.method, "method", methodAuto, "`NAME` psync (as a replica), scan, or auto: psync where it works")
-	fs.StringVar(&o.spoolDir, "spool-dir", os.TempDir(), "`DIR` where psync keeps the snapshot and the writes that wait")
+	fs.StringVar(&o.spoolDir, "spool-dir", os.TempDir(), "`DIR` where psync spools the snapshot and pending writes")
 	return &ffcli.Command{
 		Name: "copy", ShortUsage: "dynaring copy FROM TO [--follow] [--verify] [flags]",
 		ShortHelp: "Copy a live database from Redis or Valkey, or back.", LongHelp: longHelp,

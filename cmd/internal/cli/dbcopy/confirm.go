@@ -60,7 +60,7 @@ func (c *confirmer) findObjection(ctx context.Context) string {
 	})
 	switch {
 	case err != nil:
-		return fmt.Sprintf("there is no telling whether the target has lost keys: %v", err)
+		return fmt.Sprintf("cannot check whether the target has lost keys: %v", err)
 	case slots != nil:
 		return slots.Error()
 	case c.lost.Names != nil:

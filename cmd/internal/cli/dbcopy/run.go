@@ -101,7 +101,7 @@ func prepareJob(ctx context.Context, o options, status *job.Status) (*job.Job, e
 	j := &job.Job{From: from, To: to, Databases: o.databases, Follow: o.follow, Replace: o.replace, SpoolDir: o.spoolDir, Status: status}
 	if to.Evicts && !o.verify {
 		return nil, fmt.Errorf("%s evicts keys at its maxmemory or max-data, which a copy cannot notice: "+
-			"set the bound after the move, or maxmemory-policy to noeviction, or add --verify", to)
+			"set the limit after the move, or maxmemory-policy to noeviction, or add --verify", to)
 	}
 	j.Evictions = to.WatchEvictions(ctx)
 	switch {

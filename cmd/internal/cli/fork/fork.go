@@ -19,7 +19,7 @@ func Command(stdout io.Writer) *ffcli.Command {
 	return &ffcli.Command{
 		Name:       "fork",
 		ShortUsage: "dynaring fork WORD DATA-DIR…",
-		ShortHelp:  "Make a cluster of its own out of copied data directories.",
+		ShortHelp:  "Turn copied data directories into a separate cluster.",
 		LongHelp: `Copies belong to the cluster that they come from, and do not start while it runs. This makes
 them a cluster of their own, with the same data: for staging, or to look into a backup. Copy the data
 directory of each node after a clean stop, and run this for all copies, with the same word, which is to

@@ -67,9 +67,9 @@ func Command(out cli.Output) *ffcli.Command {
 	fs := flag.NewFlagSet("dynaring local", flag.ContinueOnError)
 	fs.Var((*cli.Number)(&o.nodes), "nodes", "`NUMBER` nodes in each site, named n1, n2, …")
 	fs.Var((*cli.Number)(&o.sites), "sites", "`NUMBER` sites (data centres), named east, west, …; see --site-delay")
-	fs.StringVar(&o.home, "home", "", "`SITE` that alone writes, as locks and queues need: east; or none, so that\nevery site writes. A new cluster with several sites needs it")
+	fs.StringVar(&o.home, "home", "", "`SITE` the only site that writes, as locks and queues need: east;\nor none, so that every site writes. A new cluster with several sites needs it")
 	fs.Var((*cli.Number)(&o.port), "port", "`PORT` n1's port for Redis clients; the others follow")
-	fs.StringVar(&o.dir, "dir", "dynaring-data", "`DIR` where the data is, one folder a node, and the logs")
+	fs.StringVar(&o.dir, "dir", "dynaring-data", "`DIR` for the data, in one folder per node, and the logs")
 	fs.BoolVar(&o.tls, "tls", false, "serve clients, Sentinel and the other nodes by TLS only, with\ncertificates that are made in DIR/tls; --tls-auth-clients is optional")
 	serveFlags := flag.NewFlagSet("", flag.ContinueOnError)
 	o.serve.Register(serveFlags)
@@ -82,10 +82,10 @@ func Command(out cli.Output) *ffcli.Command {
 	return &ffcli.Command{
 		Name:       "local",
 		ShortUsage: "dynaring local [--nodes 3] [--sites 2 --home east] [--port 7001] [--tls] [flags of serve]",
-		ShortHelp:  "Run a cluster on this machine, one process a node.",
+		ShortHelp:  "Run a cluster on this machine, one process per node.",
 		LongHelp: `Starts the nodes, waits until the cluster answers, says how to connect, and later
 what goes wrong. A node that dies is started again; one that is asked to stop stays
-away. Each node's log is a file in --dir. Ctrl-C stops them all cleanly; started
+down. Each node's log is a file in --dir. Ctrl-C stops them all cleanly; started
 again on the same --dir, they go on with their data. Flags of serve are passed on to
 every node. Each node also answers as a Sentinel, at its port + 11000 if that is free.`,
 		FlagSet:   fs,

@@ -43,20 +43,20 @@ Any node takes any command:
   %[1]s SET greeting hello
   %[2]s GET greeting
 
-Two writers that know nothing of each other leave siblings:
+Two concurrent writes leave siblings:
   %[1]s DPUT cart milk
   %[2]s DPUT cart bread
   %[1]s DGET cart             a context, and both values
   %[1]s DPUT cart "milk,bread" CONTEXT "$(%[1]s DGET cart | head -n 1)"
 `, client(first.MainAddr()), client(last.MainAddr()))
 	fmt.Fprintf(&b, `
-Clients of Sentinel find a node at %s:
+Sentinel clients find a node at %s:
   %s SENTINEL GET-MASTER-ADDR-BY-NAME %s
 `, strings.Join(sentinels, ", "), client(sentinels[0]), cli.ShellQuote(first.SentinelNames[0]))
 	fmt.Fprintf(&b, `
 Open the console: %s
-See how it is:    %s cluster status -a %s
-What nodes log:   tail -f %s
+Check the status: %s cluster status -a %s
+Follow the logs:  tail -f %s
 Add a node:       %s
 Ctrl-C stops the cluster.
 

@@ -48,7 +48,7 @@ func (r *report) notef(format string, args ...any) {
 func (r *report) describeFile(s rdbfile.Summary, o *options) {
 	r.taken = s.Header.Time
 	if s.Header.Cluster != "" && !s.Promise.Moment {
-		r.notef("the backup is not of one moment: dynaring backup FILE --verify-only says why")
+		r.notef("the backup is not a consistent snapshot: dynaring backup FILE --verify-only says why")
 	}
 	if s.Functions > 0 && o.skipsFunctions() {
 		r.notef("functions are left out with --db or --match: add --functions")

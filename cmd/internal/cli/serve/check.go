@@ -24,14 +24,14 @@ func CheckCommand(stdout io.Writer) *ffcli.Command {
 	var s settings.Settings
 	flags := flag.NewFlagSet("dynaring check", flag.ContinueOnError)
 	s.Register(flags)
-	skipMissing := flags.Bool("skip-missing-files", false, "accept that certificates or a file of users are not on this machine")
+	skipMissing := flags.Bool("skip-missing-files", false, "do not fail if certificates or the ACL file are not on this machine")
 	pid := flags.Int(processFlag, 0, "`PID` take the flags and the environment of this running node (Linux)")
 	return &ffcli.Command{
 		Name:       "check",
 		ShortUsage: "dynaring check [FILE] [--skip-missing-files] [flags of serve]\n  dynaring check --running-node PID",
-		ShortHelp:  "Say whether serve would accept some settings, and start nothing.",
+		ShortHelp:  "Validate the settings of serve, and start nothing.",
 		LongHelp: `It reads the flags, the environment and FILE as serve does, and exits with 0 or 1.
-It opens no port and changes nothing, so it can run beside the node. Before an upgrade,
+It opens no port and changes nothing, so it can run while the node does. Before an upgrade,
 run the new release's check on each node.`,
 		FlagSet: flags,
 		Options: s.Sources(flags),

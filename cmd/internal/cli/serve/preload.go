@@ -26,7 +26,7 @@ type redisLoader struct {
 
 func (l redisLoader) Source(isFounder bool, unfinished string) (string, error) {
 	if l.Path != "" && !isFounder {
-		l.log.Warn("not loading Redis's data, because another node has founded the cluster; dynaring restore can load it", "path", l.Path)
+		l.log.Warn("not loading Redis's data, because another node has created the cluster; dynaring restore can load it", "path", l.Path)
 		return "", nil
 	}
 	if l.Path != "" {
@@ -42,7 +42,7 @@ func (l redisLoader) Load(ctx context.Context, dial func(context.Context) (net.C
 	l.log.Info("loading Redis's data; clients get LOADING until that is done", "path", l.Path)
 	o := restore.StartupOptions{Flush: flush, AcceptCutLog: l.AcceptCutLog}
 	if err := restore.AtStartup(ctx, connect.InProcess(dial), l.Path, o, l.stderr); err != nil {
-		return fmt.Errorf("cannot load %s: %w. Mend that, and start the node again%s", l.Path, err, l.otherWays())
+		return fmt.Errorf("cannot load %s: %w. Fix that, and start the node again%s", l.Path, err, l.otherWays())
 	}
 	return nil
 }

@@ -32,15 +32,15 @@ var ClusterFlags = []string{maxdata.MaxDataName, admin.MaxmemoryName, maxdata.Po
 
 // Groups arranges the help; every flag of serve is in one group.
 var Groups = []cli.FlagGroup{
-	{Title: "Who and where", Flags: []string{"name", "addr", "addr-mode", "cluster-addr", "cluster-replica-addr", "peer-addr", "gossip-addr", "http-addr", "sentinel-addr", "sentinel-name", "sentinel-no-replicas", "replica-addr", "advertise-host", "unixsocket", "unixsocketperm", "data-dir"}},
-	{Title: "The cluster (n, placement, partitions and tokens are fixed when it is founded)", Flags: []string{"join", "first-nodes", "n", "r", "w", "placement", "partitions", "tokens", "weight", "zone", "site", "site-suspend-after", "site-delay"}},
+	{Title: "Name and addresses", Flags: []string{"name", "addr", "addr-mode", "cluster-addr", "cluster-replica-addr", "peer-addr", "gossip-addr", "http-addr", "sentinel-addr", "sentinel-name", "sentinel-no-replicas", "replica-addr", "advertise-host", "unixsocket", "unixsocketperm", "data-dir"}},
+	{Title: "The cluster (n, placement, partitions and tokens are fixed when it is created)", Flags: []string{"join", "first-nodes", "n", "r", "w", "placement", "partitions", "tokens", "weight", "zone", "site", "site-suspend-after", "site-delay"}},
 	{Title: "Data", Flags: []string{"durability", "pipeline-order", "lease-reads", "clock-max", "cache", "min-free-disk", "hint-limit", "whole-limit", "background-p99", "background-rate"}},
-	{Title: "A bounded cache, and strict keys (for the cluster: a flag counts when it is new or changed)", Flags: ClusterFlags},
+	{Title: "Eviction and strict keys (cluster-wide: a flag is applied when it is new or has changed)", Flags: ClusterFlags},
 	{Title: "Backups", Flags: append([]string{saveToFlag}, BackupFlags...)},
 	{Title: "Safety", Flags: []string{"requirepass", "aclfile", UserFlag, RescueFlag, "protected-mode", renameFlag, "http-auth", "cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca", "peer-tls-transition"}},
 	{Title: "TLS for clients", Flags: []string{"tls-addr", "tls-cluster-addr", "tls-cluster-replica-addr", "tls-sentinel-addr", "tls-replica-addr", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
 		"tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-auth-clients-user"}},
-	{Title: "Limits (beyond them: a clear error)", Flags: []string{"timeout", "max-clients", "request-memory", "max-value", "max-key", "max-siblings", "databases"}},
+	{Title: "Limits", Flags: []string{"timeout", "max-clients", "request-memory", "max-value", "max-key", "max-siblings", "databases"}},
 	{Title: "The process", Flags: []string{"config", "log-level", "redis-config", "announce-redis-7-0", "compatible-with"}},
 }
 
@@ -48,91 +48,91 @@ var Groups = []cli.FlagGroup{
 func (s *Settings) Register(fs *flag.FlagSet) {
 	s.Node = config.Default()
 	c := &s.Node
-	fs.StringVar(&c.Name, "name", c.Name, "`NAME` unique in the cluster (default: the one that its data have,\nelse the host name)")
+	fs.StringVar(&c.Name, "name", c.Name, "`NAME` unique in the cluster (default: the name stored in the\ndata directory, or the host name)")
 	c.Also = []string{"[::1]:6379"}
-	fs.Var(addresses{&c.Addr, &c.Also}, "addr", "`HOST:PORT,…` for Redis clients: any command for any key; the other\nnodes are told the first one; off: only --tls-addr")
+	fs.Var(addresses{&c.Addr, &c.Also}, "addr", "`HOST:PORT,…` for standalone Redis clients; the first address is\nadvertised to the other nodes; off: serve only --tls-addr")
 	fs.Var(oneOf{&c.AddrMode, []string{config.ModeBoth, config.ModeStandalone}}, "addr-mode",
-		"`both|standalone` whether cluster clients can start at --addr too,\nor it says, as a lone Redis does, that there is no cluster\n(default: the cluster's, which is standalone in a new one)")
+		"`both|standalone` both: cluster clients can start at --addr too;\nstandalone: --addr answers as a standalone Redis does\n(default: the cluster's mode; standalone in a new cluster)")
 	fs.Var(oneOf{&c.PipelineOrder, []string{config.OrderStrict, config.OrderSlot, config.OrderSlotOnly}}, "pipeline-order",
-		"`strict|slot|slot-only` which pipelined commands follow earlier\nones on other hash slots: with strict, all (cluster ports use slot);\nwith slot, pushes and removals; with slot-only, just PUBLISH,\nscripts and transactions")
-	fs.BoolVar(&c.LeaseReads, "lease-reads", false, "a slot's leader answers its own clients' reads without another\nnode; after a pause that stops its clock, they can be stale")
+		"`strict|slot|slot-only` which pipelined commands wait for earlier\nones on other hash slots: with strict, all (cluster ports use slot);\nwith slot, pushes and deletes; with slot-only, just PUBLISH,\nscripts and transactions")
+	fs.BoolVar(&c.LeaseReads, "lease-reads", false, "a slot leader answers its own clients' reads without a quorum;\nafter a pause that stops the machine's clock, reads can be stale")
 	fs.StringVar(&c.ClusterAddr, "cluster-addr", "", "`HOST:PORT` for cluster-aware clients: the node is one member\nof a Redis Cluster (default: --addr's port + 3000)")
 	fs.StringVar(&c.PeerAddr, "peer-addr", "", "`HOST:PORT` for the other nodes (default: --addr's port + 10000)")
 	fs.StringVar(&c.GossipAddr, "gossip-addr", "", "`HOST:PORT` for membership, TCP and UDP\n(default: --addr's port + 1000)")
 	fs.StringVar(&c.HTTPAddr, "http-addr", "", "`HOST:PORT` for the console, metrics and health, or off\n(default: --addr's port + 2000)")
-	fs.Var(addresses{&c.SentinelAddr, &c.SentinelAlso}, "sentinel-addr", "`HOST:PORT,…` for clients that ask a Sentinel for their server")
-	fs.Var((*list)(&c.SentinelNames), "sentinel-name", "`NAME,…` of the master, as clients of Sentinel have it\n(default: mymaster)")
+	fs.Var(addresses{&c.SentinelAddr, &c.SentinelAlso}, "sentinel-addr", "`HOST:PORT,…` for Sentinel clients; 26379 is the usual port")
+	fs.Var((*list)(&c.SentinelNames), "sentinel-name", "`NAME,…` the master's name in the settings of Sentinel clients\n(default: mymaster)")
 	fs.BoolVar(&c.SentinelNoReplicas, "sentinel-no-replicas", false, "SENTINEL REPLICAS lists no nodes, and --replica-addr has no default")
 	fs.Var(addresses{&c.ReplicaAddr, &c.ReplicaAlso}, "replica-addr", "`HOST:PORT,…` as --addr, but the node calls itself a replica; or off\n(default: --addr's port + 12000; with --cluster-addr or --advertise-host, only for a Sentinel)")
 	fs.Var(addresses{&c.ClusterReplicaAddr, &c.ClusterReplicaAlso}, "cluster-replica-addr", "`HOST:PORT,…` for cluster clients: each port is a replica to read from; or off\n(default: --addr's port + 13000, with --zone also + 14000;\noff with --cluster-addr or --advertise-host)")
 	fs.StringVar(&c.AdvertiseHost, "advertise-host", "", "`HOST` the host that other nodes connect to (default: --addr's host)")
-	fs.StringVar(&c.UnixSocket, "unixsocket", "", "`FILE` a Unix socket for clients on this machine, beside --addr")
+	fs.StringVar(&c.UnixSocket, "unixsocket", "", "`FILE` a Unix socket for local clients, in addition to --addr")
 	fs.Var((*permissions)(&c.UnixSocketPerm), "unixsocketperm", "`MODE` its permissions, such as 770 (default: by the umask)")
-	fs.StringVar(&c.DataDir, "data-dir", "", "`DIR` where the data is (default: ./dynaring-data/NAME,\nor without --name the one that is there)")
+	fs.StringVar(&c.DataDir, "data-dir", "", "`DIR` the data directory (default: ./dynaring-data/NAME;\nwithout --name, the only directory in ./dynaring-data)")
 
 	fs.Var((*list)(&c.Join), "join", "`HOST:PORT,…` gossip addresses of the cluster's nodes, the same\nlist on all of them; this node's own may be in it")
-	fs.Var((*list)(&c.FirstNodes), "first-nodes", "`NAME,…` of the nodes that found the cluster by themselves, once all\nof them answer at --join; the same list on all nodes, for good")
-	fs.Var((*cli.Number)(&c.N), "n", "`NUMBER` owners of a key")
-	fs.Var((*cli.Number)(&c.R), "r", "`NUMBER` replicas that a read waits for")
-	fs.Var((*cli.Number)(&c.W), "w", "`NUMBER` replicas that a write waits for")
+	fs.Var((*list)(&c.FirstNodes), "first-nodes", "`NAME,…` the nodes that create the cluster once all of them\nanswer at --join; use the same list on all nodes, and never change it")
+	fs.Var((*cli.Number)(&c.N), "n", "`NUMBER` replicas of each key")
+	fs.Var((*cli.Number)(&c.R), "r", "`NUMBER` read quorum: replicas that a read waits for")
+	fs.Var((*cli.Number)(&c.W), "w", "`NUMBER` write quorum: replicas that a write waits for")
 	fs.StringVar(&c.Placement, "placement", c.Placement, "`RULE` how slots are assigned to nodes: equal, fixed or tokens")
-	fs.Var((*cli.Number)(&c.Partitions), "partitions", "`NUMBER` equal arcs of the ring, a power of two up to 16384; under tokens it is 16384 unless you say it")
-	fs.Var((*cli.Number)(&c.Tokens), "tokens", "`NUMBER` tokens of a node of weight 1, under fixed and tokens")
-	fs.Var((*cli.Number)(&c.Weight), "weight", "`NUMBER` share of the ring, relative to the others")
-	fs.StringVar(&c.Zone, "zone", c.Zone, "`NAME` failure domain: a key's owners are spread over zones")
-	fs.StringVar(&c.Site, "site", c.Site, "`NAME` data centre: each site has its own copies of every key, and serves its clients by itself")
-	fs.DurationVar(&c.SuspendAfter, "site-suspend-after", c.SuspendAfter, "`TIME` for which another site may be silent before deleted keys free their space without it")
-	fs.DurationVar(&c.SiteDelay, "site-delay", c.SiteDelay, "`TIME` to try sites on one machine: delay what passes between them by this, each way")
+	fs.Var((*cli.Number)(&c.Partitions), "partitions", "`NUMBER` ring partitions, a power of two up to 16384;\nwith --placement tokens, 16384 unless set")
+	fs.Var((*cli.Number)(&c.Tokens), "tokens", "`NUMBER` tokens per unit of weight, with --placement\nfixed or tokens")
+	fs.Var((*cli.Number)(&c.Weight), "weight", "`NUMBER` share of the data, relative to the other nodes")
+	fs.StringVar(&c.Zone, "zone", c.Zone, "`NAME` failure domain: a key's replicas are spread over zones")
+	fs.StringVar(&c.Site, "site", c.Site, "`NAME` data centre: each site has its own replicas of every key,\nand serves its clients by itself")
+	fs.DurationVar(&c.SuspendAfter, "site-suspend-after", c.SuspendAfter, "`TIME` how long another site may be unreachable before it is\nsuspended, so that deleted keys free their space")
+	fs.DurationVar(&c.SiteDelay, "site-delay", c.SiteDelay, "`TIME` artificial latency between sites, each way, to try\nthem on one machine")
 
-	fs.StringVar(&c.Durability, "durability", c.Durability, "`MODE` when a write is on disk: always, one or interval")
-	fs.Var((*cli.Number)(&c.ClockMax), "clock-max", "`NUMBER` pairs kept in a vector clock, the oldest is cut beyond it")
+	fs.StringVar(&c.Durability, "durability", c.Durability, "`MODE` when writes are fsynced: always, one or interval")
+	fs.Var((*cli.Number)(&c.ClockMax), "clock-max", "`NUMBER` entries in a vector clock, before the oldest is pruned")
 	c.CacheBytes = unsetSize // until it is known how many nodes share the machine
-	fs.Var((*cacheSize)(&c.CacheBytes), "cache", "`SIZE` caches in memory")
-	fs.Var((*size)(&c.MinFreeDisk), "min-free-disk", "`SIZE` disk space to be left: writes are refused below it")
-	fs.Var((*size)(&c.WholeLimit), "whole-limit", "`SIZE` of what one transaction or script may write")
-	fs.Var((*size)(&c.HintLimit), "hint-limit", "`SIZE` kept for one other node while it cannot be reached;\nbeyond it the node fetches the rest from the others")
-	fs.Var(orOff{(*period)(&c.BackgroundP99), "write a time as 500us or 10ms, or off"}, "background-p99", "`TIME` that local reads may take, 99 in 100, before repairs and\ntransfers give way; off: they never do")
-	fs.Var(orOff{(*size)(&c.BackgroundRate), "write a size as 100MiB, or off"}, "background-rate", "`SIZE` that repairs and transfers move a second at most, or off")
+	fs.Var((*cacheSize)(&c.CacheBytes), "cache", "`SIZE` memory for the caches")
+	fs.Var((*size)(&c.MinFreeDisk), "min-free-disk", "`SIZE` disk reserve: writes are refused when less is free")
+	fs.Var((*size)(&c.WholeLimit), "whole-limit", "`SIZE` the most that one transaction or script may write")
+	fs.Var((*size)(&c.HintLimit), "hint-limit", "`SIZE` missed writes (hints) kept for each unreachable node;\nbeyond this, that node runs a full comparison on its return")
+	fs.Var(orOff{(*period)(&c.BackgroundP99), "write a time as 500us or 10ms, or off"}, "background-p99", "`TIME` repair and transfers back off while the p99 of local\nreads exceeds this; off: they never back off")
+	fs.Var(orOff{(*size)(&c.BackgroundRate), "write a size as 100MiB, or off"}, "background-rate", "`SIZE` maximum bytes per second of repair and transfers, or off")
 
-	fs.Var(parameterValue{maxdata.MaxDataName, &c.MaxData}, maxdata.MaxDataName, "`SIZE` of the keys and values on each node, as in 20gb (default: no bound)")
+	fs.Var(parameterValue{maxdata.MaxDataName, &c.MaxData}, maxdata.MaxDataName, "`SIZE` limit on the keys and values on each node, as in 20gb\n(default: no limit)")
 	fs.Var(parameterValue{admin.MaxmemoryName, &c.MaxMemory}, admin.MaxmemoryName, "`SIZE` Redis's name for --max-data, which wins if both are given")
-	fs.Var(parameterValue{maxdata.PolicyName, &c.MaxMemoryPolicy}, maxdata.PolicyName, "`POLICY` beyond it, as in Redis: allkeys-lru, volatile-ttl, …\n(default: noeviction)")
+	fs.Var(parameterValue{maxdata.PolicyName, &c.MaxMemoryPolicy}, maxdata.PolicyName, "`POLICY` for eviction, as in Redis: allkeys-lru, volatile-ttl, …\n(default: noeviction)")
 	fs.Var(parameterValue{maxdata.DatabasesName, &c.EvictDatabases}, maxdata.DatabasesName, "`NUMBER,…` of the databases whose keys may be evicted (default: all)")
-	fs.Var(prefixesValue{parameterValue{strict.ParameterName, &c.StrictPrefixes}}, strict.ParameterName, "`PREFIXES` of the keys that need a majority of their owners,\nas in \"stock: lock:\" (repeats add up)")
+	fs.Var(prefixesValue{parameterValue{strict.ParameterName, &c.StrictPrefixes}}, strict.ParameterName, "`PREFIXES` of the keys that need a majority of their replicas,\nas in \"stock: lock:\" (repeats add up)")
 
 	fs.StringVar(&c.Backups.To, "backup-to", "", "`FOLDER` or s3://BUCKET/PREFIX, to which the cluster backs itself up")
 	fs.StringVar(&c.Backups.Schedule, "backup-schedule", c.Backups.Schedule, "`WHEN` an interval (6h), a cron line in UTC (\"0 3 * * *\"),\nor off: only for BGSAVE")
-	fs.Var((*cli.Number)(&c.Backups.Keep), "backup-keep", "`NUMBER` of scheduled backups that are kept there, and of BGSAVE's")
+	fs.Var((*cli.Number)(&c.Backups.Keep), "backup-keep", "`NUMBER` how many scheduled backups to keep, and how many\nmade by BGSAVE")
 	fs.Var((*cli.Number)(&c.Backups.RDBVersion), "backup-rdb-version", "`NUMBER` 10, which Valkey and Redis 7.0 load without the expiries of hash fields;\n12; or 0, which is 12 if a field expires, and otherwise 10")
 	fs.StringVar(&c.Backups.SaveTo, saveToFlag, "", "`FILE` that SAVE and BGSAVE write, as Redis writes dump.rdb")
 	c.Backups.S3.Register(fs)
 
-	fs.StringVar(&c.RequirePass, "requirepass", "", "`PASSWORD` the password that clients must give: a change at one node\nholds at all")
+	fs.StringVar(&c.RequirePass, "requirepass", "", "`PASSWORD` the password that clients must give; changing it at one\nnode changes it on all nodes")
 	registerUsers(fs, c)
 	fs.Var((*yesNo)(&c.ProtectedMode), "protected-mode", "`yes|no` without a password, serve this machine's clients only")
 	fs.Var((*renames)(&c.Renames), renameFlag, "`COMMAND,…` to be disabled; \"COMMAND NEW\" renames one\n(may be repeated)")
-	fs.BoolVar(&c.HTTPAuth, "http-auth", false, "put metrics and profiles behind the clients' users and TLS")
-	fs.StringVar(&c.ClusterSecret, "cluster-secret", "", "`SECRET` shared by the nodes, demanded beyond loopback")
-	fs.StringVar(&c.SecretAlso, "cluster-secret-also", "", "`SECRET` that is accepted too, while the cluster changes its secret")
+	fs.BoolVar(&c.HTTPAuth, "http-auth", false, "protect the HTTP port with the clients' ACL users and TLS")
+	fs.StringVar(&c.ClusterSecret, "cluster-secret", "", "`SECRET` shared by the nodes; required unless the peer and\ngossip ports are on loopback")
+	fs.StringVar(&c.SecretAlso, "cluster-secret-also", "", "`SECRET` a second secret to accept during a rotation")
 	fs.StringVar(&c.TLSCert, "tls-cert", "", "`FILE` PEM: the node's certificate, for traffic between nodes")
 	fs.StringVar(&c.TLSKey, "tls-key", "", "`FILE` PEM: its key")
-	fs.StringVar(&c.TLSCA, "tls-ca", "", "`FILE` PEM: the authority of all nodes' certificates")
+	fs.StringVar(&c.TLSCA, "tls-ca", "", "`FILE` PEM: the CA of all nodes' certificates")
 	fs.BoolVar(&c.PeerTLSTransition, "peer-tls-transition", false, "accept nodes without --tls-cert too, while TLS between nodes\nis turned on or off")
 
 	registerClientTLS(fs, c)
 
-	fs.Var((*period)(&c.Timeout), "timeout", "`TIME` bound of one request, as in 500ms or 2s")
+	fs.Var((*period)(&c.Timeout), "timeout", "`TIME` time limit of a request, as in 500ms or 2s")
 	fs.Var((*cli.Number)(&c.MaxClients), "max-clients", "`NUMBER` client connections")
 	c.RequestMemory = unsetSize
 	fs.Var((*requestMemory)(&c.RequestMemory), "request-memory", "`SIZE` memory that one command or transaction may take;\n0: no limit")
-	fs.Var((*size)(&c.MaxValue), "max-value", "`SIZE` a value, field or member")
-	fs.Var((*size)(&c.MaxKey), "max-key", "`SIZE` a key")
-	fs.Var((*cli.Number)(&c.MaxSiblings), "max-siblings", "`NUMBER` versions that a write may leave in a key")
+	fs.Var((*size)(&c.MaxValue), "max-value", "`SIZE` maximum size of a value, field or member")
+	fs.Var((*size)(&c.MaxKey), "max-key", "`SIZE` maximum size of a key")
+	fs.Var((*cli.Number)(&c.MaxSiblings), "max-siblings", "`NUMBER` siblings that a write may leave in a key")
 	fs.Var((*cli.Number)(&c.Databases), "databases", "`NUMBER` databases that clients can SELECT, from 0 on; the same on\nall nodes. Cluster-aware clients have database 0 only")
 
 	fs.StringVar(&s.File, "config", "", "`FILE` TOML, in which every flag may be a key; or a redis.conf:\nRedis's lines, and the flags for Sentinel, TLS for clients,\nusers, backups, --addr-mode, --http-auth, --peer-tls-transition,\n--compatible-with, --pipeline-order, --lease-reads and\n--request-memory")
 	fs.Var((*parameters)(&c.RedisConfig), RedisConfigFlag, "`LINE` of redis.conf: a parameter of CONFIG SET that has no flag\n(may be repeated)")
-	fs.StringVar(&c.CompatibleWith, "compatible-with", "", "`RELEASE` keep its peer protocol and data format, so that an\nupgrade from it can be taken back")
+	fs.StringVar(&c.CompatibleWith, "compatible-with", "", "`RELEASE` keep its peer protocol and data format, so that an\nupgrade from it can be rolled back")
 	fs.BoolVar(&c.Redis70, "announce-redis-7-0", false, "XINFO and CLIENT INFO keep the fields of Redis 7.0, as go-redis\nbefore 9.2 needs, whatever announce-redis-version says")
 	fs.TextVar(&c.LogLevel, "log-level", slog.LevelInfo, "`LEVEL` of the log: debug, info, warn or error")
 }
@@ -148,7 +148,7 @@ func registerClientTLS(fs *flag.FlagSet, c *config.Config) {
 	fs.StringVar(&certs.CertFile, "tls-cert-file", "", "`FILE` PEM: the certificate that clients are shown, and its chain")
 	fs.StringVar(&certs.KeyFile, "tls-key-file", "", "`FILE` PEM: its key")
 	fs.StringVar(&certs.KeyFilePass, "tls-key-file-pass", "", "`PASSWORD` of the key, if that is encrypted")
-	fs.StringVar(&certs.CACertFile, "tls-ca-cert-file", "", "`FILE` PEM: the authorities of clients' certificates")
+	fs.StringVar(&certs.CACertFile, "tls-ca-cert-file", "", "`FILE` PEM: the CAs of clients' certificates")
 	fs.StringVar(&certs.CACertDir, "tls-ca-cert-dir", "", "`DIR` of such files")
 	fs.Var(oneOf{&certs.AuthClients, []string{"yes", "no", "optional"}}, "tls-auth-clients", "`yes|no|optional` whether clients need a certificate")
 	fs.Var(oneOf{&certs.AuthClientsUser, []string{"CN", "off"}}, "tls-auth-clients-user", "`CN|off` log a client in as the user that the common name\nof its certificate names")

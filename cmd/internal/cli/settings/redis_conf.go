@@ -149,7 +149,7 @@ type unsupported struct {
 }
 
 var unsupportedLines = map[string]unsupported{
-	"cluster-enabled": {"join", "name the nodes of the cluster with --join, and found it with dynaring cluster init; " +
+	"cluster-enabled": {"join", "name the nodes of the cluster with --join, and create it with dynaring cluster init; " +
 		"cluster-aware clients connect to --cluster-addr"},
 	"socket-mark-id": {"", "outgoing connections cannot be marked: remove the line, and let the firewall mark them by the node's user or cgroup"},
 	"loadmodule":     {"", "modules cannot be loaded here: remove the line"},
@@ -187,7 +187,7 @@ func (c *redisConf) applyAddresses() {
 	hasTLSAddr := c.given["tls-addr"] || c.last["tls-addr"].at != ""
 	onlyTLS := port == "0" && (tlsPort != "0" || hasTLSAddr)
 	if n, err := strconv.Atoi(port); !onlyTLS && (err != nil || n < 1 || n > 65535) {
-		c.errs.add(c.last["port"].at, "port %s: a node needs a TCP port, 1 to 65535, also beside a Unix socket: change the line, or set --addr", port)
+		c.errs.add(c.last["port"].at, "port %s: a node needs a TCP port, 1 to 65535, even with a Unix socket: change the line, or set --addr", port)
 		return
 	}
 	hosts := bindHosts(bind)
@@ -385,7 +385,7 @@ func RedisAdvice(name string) string {
 	case unsupportedLines[parameter].why != "":
 		return unsupportedLines[parameter].why
 	case parameter != "":
-		return "it means nothing here, leave it out"
+		return "it has no effect here: remove it"
 	}
 	return ""
 }

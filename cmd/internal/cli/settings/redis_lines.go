@@ -46,7 +46,7 @@ var (
 	// typeset matches what word processors and web pages put in place of blanks and quotes.
 	typeset       = regexp.MustCompile(`[\x{a0}“”„]`)
 	typesetAdvice = map[string]string{
-		"": "it is not in UTF-8: save the file as UTF-8", "\u00a0": "it has a no-break space: write a plain blank",
+		"": "it is not in UTF-8: save the file as UTF-8", "\u00a0": "it has a no-break space: write a plain space",
 	}
 )
 
@@ -65,7 +65,7 @@ func (r *redisLines) read(file string, text []byte) {
 		}
 		words, ok := proto.SplitLine([]byte(line))
 		if !ok {
-			r.errs.add(at, "a quote is not closed, or not followed by a blank")
+			r.errs.add(at, "a quote is not closed, or not followed by a space")
 			continue
 		}
 		l := redisLine{file: file, number: number, at: at, name: strings.ToLower(string(words[0]))}
@@ -74,7 +74,7 @@ func (r *redisLines) read(file string, text []byte) {
 		}
 		switch name, _, hasEquals := strings.Cut(l.name, "="); {
 		case hasEquals: // what follows may be a password
-			r.errs.add(at, "write a blank in place of the = after %s", name)
+			r.errs.add(at, "write a space in place of the = after %s", name)
 		case len(l.words) == 0:
 			r.errs.add(at, "%s has no value", l.name)
 		case l.name == "include":

@@ -23,9 +23,9 @@ const RescueFlag = "rescue-password"
 
 func registerUsers(fs *flag.FlagSet, c *config.Config) {
 	s := &c.Users
-	fs.StringVar(&c.RescuePassword, RescueFlag, "", "`PASSWORD` after a lock-out: lets the user rescue do everything\nat this node")
-	fs.StringVar(&s.File, "aclfile", "", "`FILE` of users, as in Redis: a start applies it if it has changed")
-	fs.Var((*userLines)(&s.Lines), UserFlag, "`RULES` a user in place of that file, as in \"app on #HASH ~* +@all\"\n(may be repeated)")
+	fs.StringVar(&c.RescuePassword, RescueFlag, "", "`PASSWORD` if you are locked out: the user \"rescue\" gets all\npermissions at this node")
+	fs.StringVar(&s.File, "aclfile", "", "`FILE` an ACL file, as in Redis; applied at startup if it has changed")
+	fs.Var((*userLines)(&s.Lines), UserFlag, "`RULES` an ACL user, instead of --aclfile, as in \"app on #HASH ~* +@all\"\n(may be repeated)")
 }
 
 // userLines is a flag that may be repeated. Each line of a value is a user's name and rules. Set

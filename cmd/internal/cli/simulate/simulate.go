@@ -21,7 +21,7 @@ func Command(stdout io.Writer) *ffcli.Command {
 	format := "table"
 	fs := flag.NewFlagSet("dynaring ring simulate", flag.ContinueOnError)
 	fs.Var((*cli.Number)(&o.Nodes), "nodes", "`NUMBER` of the cluster")
-	fs.Var((*cli.Number)(&o.N), "n", "`NUMBER` owners of a key; never more than --nodes")
+	fs.Var((*cli.Number)(&o.N), "n", "`NUMBER` replicas of each key; never more than --nodes")
 	fs.Var((*cli.Number)(&o.Entries), "entries", "`NUMBER` the most that each node has to know: tokens, or partitions")
 	fs.Var((*cli.Number)(&o.Partitions), "partitions", "`NUMBER` under placement fixed")
 	fs.Float64Var(&o.Zipf, "zipf", o.Zipf, "`EXPONENT` of the skewed load: 0 is even")
@@ -31,7 +31,7 @@ func Command(stdout io.Writer) *ffcli.Command {
 	return &ffcli.Command{
 		Name:       "simulate",
 		ShortUsage: "dynaring ring simulate [--nodes 30] [--n 3] [--format svg > chart.svg]",
-		ShortHelp:  "Compare the placements: even load, and what moves.",
+		ShortHelp:  "Compare placement strategies by load balance and data moved.",
 		LongHelp:   "The columns of the table:\n\n" + balance.Legend,
 		FlagSet:    fs,
 		Exec: func(_ context.Context, args []string) error {

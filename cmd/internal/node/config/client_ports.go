@@ -90,7 +90,7 @@ func (p clientPort) deriveFrom(plain clientPort, offsets ...int) error {
 // completeClientPorts fills in the addresses for clients that follow from others.
 func (c *Config) completeClientPorts() error {
 	if c.Addr == Off && !IsOn(c.TLSAddr) {
-		return errors.New("--addr is off, and --tls-addr is not set: a node needs one of them, also beside a Unix socket")
+		return errors.New("--addr is off, and --tls-addr is not set: a node needs one of them, even with a Unix socket")
 	}
 	ports := c.clientPorts()
 	for _, kind := range []int{plainPort, sentinelPort, tlsPort, tlsSentinelPort, replicaPort, tlsReplicaPort, clusterReplicaPort, tlsClusterReplicaPort} {

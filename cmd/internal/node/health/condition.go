@@ -151,7 +151,7 @@ func (h *Checker) Condition() Condition {
 	case len(incompatible) > 0 && !h.Mesh.AnyPeerUp():
 		return not(conditionIncompatible, strings.Join(slices.Sorted(maps.Values(incompatible)), "; "))
 	case len(otherSecret) > 0 && !h.Mesh.AnyPeerUp():
-		return not(conditionSecret, fmt.Sprintf("%s has another --cluster-secret than %s, or none: start it again with theirs", h.Mesh.Self, strings.Join(otherSecret, ", ")))
+		return not(conditionSecret, fmt.Sprintf("%s has another --cluster-secret than %s, or none: restart it with their secret", h.Mesh.Self, strings.Join(otherSecret, ", ")))
 	case users == login.Loading:
 		return not(conditionLoading, "the node has yet to learn the cluster's users from the other members")
 	case !h.HasSettings():

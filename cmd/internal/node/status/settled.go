@@ -88,13 +88,13 @@ func unsettled(members []string, found map[string]Record) []string {
 // disagreements returns what two members do not agree on.
 func disagreements(name string, s *Record, other string, o Record) (out []string) {
 	if s.History != o.History {
-		out = append(out, name+" knows another history of the ring than "+other)
+		out = append(out, name+" has a different ring history than "+other)
 	}
 	if s.UsersVersion != o.UsersVersion {
-		out = append(out, name+" knows another version of the users than "+other)
+		out = append(out, name+" has different ACL users than "+other)
 	}
 	if s.StrictPrefixes != o.StrictPrefixes {
-		out = append(out, name+" knows other strict-prefixes than "+other)
+		out = append(out, name+" has different strict-prefixes than "+other)
 	}
 	return out
 }
@@ -111,10 +111,10 @@ func (s *Record) unsettledReasons() []string {
 	}
 	for _, h := range s.Hints {
 		if h.Cells > 0 {
-			say("keeps %s for %s (%d bytes)", report.Plural(int(h.Cells), "cell"), h.Owner, h.Bytes)
+			say("keeps %s for %s (%d bytes)", report.Plural(int(h.Cells), "hint"), h.Owner, h.Bytes)
 		}
 		if h.Full {
-			say("could not keep everything for %s, which has to compare everything", h.Owner)
+			say("has dropped hints for %s, which needs a full comparison", h.Owner)
 		}
 	}
 	for _, site := range slices.Sorted(maps.Keys(s.Sites)) {
@@ -122,7 +122,7 @@ func (s *Record) unsettledReasons() []string {
 		case !b.Reached:
 			say("does not see site %s", site)
 		case b.Hints > 0:
-			say("keeps %s for site %s (%d bytes)", report.Plural(int(b.Hints), "cell"), site, b.HintBytes)
+			say("keeps %s for site %s (%d bytes)", report.Plural(int(b.Hints), "hint"), site, b.HintBytes)
 		case b.Unsynced > 0 || b.Resyncing:
 			say("has yet to compare %s with site %s", report.Plural(b.Unsynced, "slot"), site)
 		case b.Lag > 0:
@@ -133,19 +133,19 @@ func (s *Record) unsettledReasons() []string {
 		say("has to finish %s", report.Plural(s.Records, "transaction"))
 	}
 	if s.UsersUnsettled {
-		say("waits for a vote on the users")
+		say("waits for a majority to accept an ACL change")
 	}
 	if s.Strays > 0 {
-		say("holds %s of other nodes' slots", report.Plural(s.Strays, "cell"))
+		say("holds %s of other nodes' slots", report.Plural(s.Strays, "key"))
 	}
 	if s.Damage.Now > 0 {
-		say("has %s that the other owners have not replaced yet", report.Plural(s.Damage.Now, "damaged row"))
+		say("has %s that the other replicas have not repaired yet", report.Plural(s.Damage.Now, "damaged row"))
 	}
 	if s.Pending > 0 {
 		say("has taken over %d of %s", s.Pulled, report.Plural(s.Pending, "slot"))
 	}
 	if s.Unsynced > 0 {
-		say("is not known to be in step: %s with another owner, for up to %v", report.Plural(s.Unsynced, "slot"), s.Lag.Round(time.Millisecond))
+		say("is not known to be in sync: %s with another replica, for up to %v", report.Plural(s.Unsynced, "slot"), s.Lag.Round(time.Millisecond))
 	}
 	return out
 }

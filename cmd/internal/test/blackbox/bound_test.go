@@ -157,7 +157,7 @@ func TestMoveIntoASmallerCache(t *testing.T) {
 	for _, s := range c.nodes {
 		s.waitForReply("max_data:102400", "INFO", "memory")
 	}
-	const remedy = "CONFIG SET max-data 0 there, start over, and set the bound after the move"
+	const remedy = "CONFIG SET max-data 0 there, start over, and set the limit after the move"
 	wantFailure(t, "plain copy", dynaring(t, "copy", source.addr, n1.addr()), "evicts keys", "add --verify")
 	following := startCopy(t, source.addr, n1.addr(), "--follow", "--verify")
 	following.waitFor(remedy)

@@ -87,7 +87,7 @@ func TestStatusNotesRedisDump(t *testing.T) {
 	awaitNoNote()
 	dump := filepath.Join(dir, "dump.rdb")
 	putFile(t, dump, "of Redis")
-	s.awaitStatusText(0, `^All is well.*\n  note: no node renews Redis's file .*dump.rdb at n1`)
+	s.awaitStatusText(0, `^All is well.*\n  note: no node updates Redis's file .*dump.rdb at n1`)
 	if err := os.Remove(dump); err != nil {
 		t.Fatal(err)
 	}

@@ -96,7 +96,7 @@ func TestACLFile(t *testing.T) {
 	saveText(t, file(2), "user bob on >s3cret-b\n")
 	c.n(2).hangUp("users=ann,bob\n")
 	c.n(2).awaitLogin("bob", "s3cret-b", "WRONGPASS")
-	c.n(1).awaitStatus(3, "the file of users at n2 is not applied: it has changed since the node's start")
+	c.n(1).awaitStatus(3, "the ACL file at n2 is not applied: it has changed since the node's start")
 
 	c.n(1).do("ACL", "SAVE")
 	saved, err := os.ReadFile(file(1))
@@ -131,12 +131,12 @@ func TestACLFile(t *testing.T) {
 		c.n(3).start()
 	}
 	onNewDisk()
-	c.n(1).awaitStatus(3, "the file of users at n3 is not applied: it was applied before")
+	c.n(1).awaitStatus(3, "the ACL file at n3 is not applied: it was applied before")
 	c.n(3).awaitLogin("cy", "s3cret-new", "OK")
-	c.n(3).followAdvice("the file of users at n3 is not applied", "ACL", "SAVE")
+	c.n(3).followAdvice("the ACL file at n3 is not applied", "ACL", "SAVE")
 	c.n(3).terminate()
 	onNewDisk()
-	c.n(3).followAdvice("the file of users at n3 is not applied", "ACL", "LOAD")
+	c.n(3).followAdvice("the ACL file at n3 is not applied", "ACL", "LOAD")
 	c.n(1).awaitLogin("cy", "s3cret-c", "OK")
 	c.n(1).awaitLogin("default", "guess", "WRONGPASS")
 	for _, s := range c.nodes {

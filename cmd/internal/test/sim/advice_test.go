@@ -55,7 +55,7 @@ func (s *siteRun) adviceFor(node, finding string) string {
 func (s *siteRun) carryOut(command string) {
 	s.t.Helper()
 	out, err := s.commandLine(command)
-	if err != nil && strings.Contains(err.Error(), "say --yes") {
+	if err != nil && strings.Contains(err.Error(), "add --yes") {
 		out, err = s.commandLine(command + " --yes")
 	}
 	if s.t.Log(command); err != nil {
@@ -118,7 +118,7 @@ func TestAdviceToReplaceNodes(t *testing.T) {
 		succeed(t, s.Start("eu5"))
 		succeed(t, s.Start("eu6"))
 		s.followAdvice("eu1", "eu2, eu4 are leaving, and are down")
-		s.followAdvice("eu1", "eu4 is down, and cannot hand over what only it has")
+		s.followAdvice("eu1", "eu4 is down, and cannot hand over writes that only it has")
 		s.await("eu1", "DBSIZE", "(integer) 20")
 	})
 }

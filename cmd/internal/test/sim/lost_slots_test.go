@@ -52,7 +52,7 @@ func TestScansAndBackupsNameLostSlots(t *testing.T) {
 		succeed(t, err)
 		status, err := report.Parse(reply)
 		succeed(t, err)
-		if found := fmt.Sprint(status.Findings()); !strings.Contains(found, "backups fail, because too few owners are up for "+route.DescribeSlots(lost)) {
+		if found := fmt.Sprint(status.Findings()); !strings.Contains(found, "backups fail, because too few replicas are up for "+route.DescribeSlots(lost)) {
 			t.Errorf("the status says %s, want %s", found, route.DescribeSlots(lost))
 		}
 		for _, section := range []string{"keyspace", "default"} {

@@ -91,7 +91,7 @@ func (c *Connection) Select(ctx context.Context, db int) error {
 	return nil
 }
 
-var errAnySelect = errors.New("it accepts SELECT with any number, so there is no telling which databases it has: " +
+var errAnySelect = errors.New("it accepts SELECT with any number, so its databases cannot be listed: " +
 	"if it has only one, add --db 0")
 
 // ListDatabases returns those of the chosen databases that can be selected. It asks by SELECT,

@@ -49,7 +49,7 @@ func (w *EvictionWatch) Problem(ctx context.Context) string {
 	if evicted > 0 {
 		what = "has evicted " + progress.Count(evicted, "key") + " so far"
 	}
-	return fmt.Sprintf("the target is full and %s: run CONFIG SET %s 0 there, start over, and set the bound after the move", what, limit)
+	return fmt.Sprintf("the target is full and %s: run CONFIG SET %s 0 there, start over, and set the limit after the move", what, limit)
 }
 
 // infoOfNodes returns the INFO of each node that answers, by run ID.

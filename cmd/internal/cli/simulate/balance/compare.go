@@ -40,7 +40,7 @@ func (o Options) Validate() error {
 	case o.Partitions < 1 || o.Partitions > MaxEntries || bits.OnesCount(uint(o.Partitions)) != 1:
 		return fmt.Errorf("--partitions %d: use a power of two up to %d", o.Partitions, MaxEntries)
 	case o.Zipf < 0 || o.Zipf > 2:
-		return fmt.Errorf("--zipf %v: use 0, where all keys are wanted alike, to 2", o.Zipf)
+		return fmt.Errorf("--zipf %v: use 0, where all keys are equally hot, to 2", o.Zipf)
 	case o.Rounds < 1 || o.Rounds > MaxRounds:
 		return fmt.Errorf("--rounds %d: use 1 to %d", o.Rounds, MaxRounds)
 	}

@@ -34,11 +34,11 @@ func (s Status) Backlog(age time.Duration) []string {
 		case m.Incoming > 0:
 			say(m, "has yet to take over %d slots", m.Incoming)
 		case m.Strays > 0:
-			say(m, "holds %d cells of other nodes' slots", m.Strays)
+			say(m, "holds %d keys of other nodes' slots", m.Strays)
 		case m.Hints > 0 && m.OldestHint >= age:
-			say(m, "keeps %d cells for others", m.Hints)
+			say(m, "keeps %d hints for other nodes", m.Hints)
 		case m.Unsynced > 0 && m.Lag >= age:
-			say(m, "is not known to be in sync with all other owners, for %s", m.Lag)
+			say(m, "is not known to be in sync with all other replicas, for %s", m.Lag)
 		}
 	}
 	return out

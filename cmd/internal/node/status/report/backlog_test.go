@@ -17,11 +17,11 @@ func TestSettledIgnoresNewerWrites(t *testing.T) {
 		want   string
 	}{
 		{member(), ""},
-		{member("lag", int64(1000)), "n1 is not known to be in sync with all other owners, for 1s"},
+		{member("lag", int64(1000)), "n1 is not known to be in sync with all other replicas, for 1s"},
 		{member("lag", int64(5000), "unstepped", int64(0)), ""},
-		{member("oldest-hint", int64(1000)), "n1 keeps 3 cells for others"},
+		{member("oldest-hint", int64(1000)), "n1 keeps 3 hints for other nodes"},
 		{member("oldest-hint", int64(1000), "hints", int64(0)), ""},
-		{member("strays", int64(2)), "n1 holds 2 cells of other nodes' slots"},
+		{member("strays", int64(2)), "n1 holds 2 keys of other nodes' slots"},
 		{member("coming", int64(64)), "n1 has yet to take over 64 slots"},
 		{member("lag", int64(-1)), "n1 does not answer"},
 		{member("reunions", resyncsOf("n2", 4, 1)), "n1 compares its data with n2, in case it has missed something"},

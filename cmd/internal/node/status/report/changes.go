@@ -15,13 +15,13 @@ func (s Status) LackOfRoom() (out Findings) {
 			full = strings.Join(s.membersWhere(isFull), ", ")
 		}
 		if m.Leaving && !IsDown(m) && full != "" {
-			out.do("%s is leaving, but the disk is full at %s", m.Name, full).advise("let another node join, or free space; or cancel the leave:").
+			out.do("%s is leaving, but the disk is full at %s", m.Name, full).advise("add a node, or free space; or cancel the leave:").
 				run(s.command("leave " + m.Name + " --cancel"))
 		}
 	}
 	if len(out) == 0 && receivers != "" {
-		out.do("there is no room at %s for the slots that are to move there", receivers).advise("free space, or let another node join; " +
-			"or take the change back, by setting the former weight or having the new node leave")
+		out.do("there is no room at %s for the slots that are to move there", receivers).advise("free space, or add a node; " +
+			"or undo the change, by setting the former weight or having the new node leave")
 	}
 	return out
 }
@@ -38,7 +38,7 @@ func (s Status) addIgnoredFlags(out *Findings) {
 		}
 		if given := strings.Join(flags, " "); given != "" {
 			out.do("%s runs with %s, but has %s", m.Name, given, strings.Join(has, " and ")).
-				advise("a node keeps what it had before, or what the node had that it replaces. " +
+				advise("a node keeps its earlier values, or those of the node that it has replaced. " +
 					"Correct its settings and restart it, or apply them:").run(s.planCommand("set " + m.Name + " " + given))
 		}
 	}

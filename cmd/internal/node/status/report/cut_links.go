@@ -89,7 +89,7 @@ func (s Status) cutAdvice(k linkGroup, where string) string {
 	if relays := s.relaysOf(k); len(relays) > 0 {
 		effect = "and commands between them go through " + strings.Join(relays, ", ")
 	}
-	return fmt.Sprintf("these nodes are running, %s. Check the firewalls and routes %s. Until that is mended, stop no node", effect, where)
+	return fmt.Sprintf("these nodes are running, %s. Check the firewalls and routes %s. Until that is fixed, stop no node", effect, where)
 }
 
 // relaysOf returns the members that relay commands around some cut links.

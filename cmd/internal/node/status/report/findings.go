@@ -26,9 +26,9 @@ func (s Status) Findings() Findings {
 	}
 	for _, k := range groupLinks(s.links(otherSecret)) {
 		if len(k.others) == 1 {
-			out.do("%s and %s have different --cluster-secrets, or one has none", k.who, k.others[0]).advise("start the one that is wrong again, with the right one")
+			out.do("%s and %s have different --cluster-secrets, or one has none", k.who, k.others[0]).advise("restart the node whose secret is wrong, with the right secret")
 		} else {
-			out.do("%s has another --cluster-secret than %s, or none", k.who, strings.Join(k.others, ", ")).advise("start it again with theirs")
+			out.do("%s has another --cluster-secret than %s, or none", k.who, strings.Join(k.others, ", ")).advise("restart it with their secret")
 		}
 	}
 	s.addBlackHoles(&out) // before the members that seem down because of them
@@ -66,8 +66,8 @@ func (s Status) Findings() Findings {
 		s.addDeparture(m, slices.Contains(missed, m.Name), &out)
 	}
 	if s.Unscannable != "" {
-		out.do("scans, DBSIZE and backups fail, because too few owners are up for %s", s.Unscannable).advise("bring the missing owners back. " +
-			"Commands on single keys can use other nodes in an owner's place, so they may fail in fewer slots, or in none")
+		out.do("scans, DBSIZE and backups fail, because too few replicas are up for %s", s.Unscannable).advise("bring the missing nodes back. " +
+			"Commands on single keys can use other nodes in place of missing replicas, so they may fail in fewer slots, or in none")
 	}
 	out = append(out, s.StallFindings()...) // after the findings that may be their cause
 	s.addSiblings(&out)
@@ -93,7 +93,7 @@ func (s Status) addAbsent(missed []string, out *Findings) {
 		case m.Failure != "":
 			out.do("%s has failed", name).advise("%s", m.Failure)
 		case m.OneWay:
-			out.do("%s runs and reaches %s, but %s cannot reach it", name, s.Self, s.Self).advise("see its firewall and its routes for the peer port")
+			out.do("%s runs and reaches %s, but %s cannot reach it", name, s.Self, s.Self).advise("check its firewall and its routes for the peer port")
 		case m.Silent:
 			silent = append(silent, name)
 		default:
@@ -120,7 +120,7 @@ func (s Status) addAbsent(missed []string, out *Findings) {
 		first = s.Self + " reaches no other member, so it may be the one that is cut off: ask another node before you change anything. Then "
 	}
 	for _, name := range silent {
-		out.do("%s does not answer, and may still be running", name).advise("%ssee whether its process is frozen, its machine down, or the network cut. "+
+		out.do("%s does not answer, and may still be running", name).advise("%scheck whether its process is frozen, its machine down, or the network cut. "+
 			"It catches up by itself when it is back; if it is gone for good%s:", first, s.removalRisk(name)).run(s.removalCommand(name))
 	}
 }
@@ -200,7 +200,7 @@ func (s Status) addCondition(m Member, out *Findings) {
 		(*out)[len(*out)-1].Outage = m.Condition == "disk-full" && s.tooFewHaveRoom()
 	}
 	if m.Lost > 0 {
-		out.do("%s has %d damaged keys that no other node has", name, m.Lost).advise("its log names them; write them anew, and look for a failing disk")
+		out.do("%s has %d damaged keys that no other node has", name, m.Lost).advise("its log names them; write them again, and look for a failing disk")
 	}
 	for _, why := range []string{m.Disk, m.Certificate, m.Clock, m.Bound} {
 		if why != "" && !slices.ContainsFunc(*out, func(f Finding) bool { return f.String() == why }) {
@@ -208,10 +208,10 @@ func (s Status) addCondition(m Member, out *Findings) {
 		}
 	}
 	if m.UsersStale {
-		out.wait("%s goes by the users that it last knew, until it reaches half of the members", name)
+		out.wait("%s keeps using its cached ACLs, until it reaches half of the members", name)
 	}
 	if m.UsersLag > 0 {
-		out.wait("%s has yet to learn the latest changes to the users", name).advise("it lacks %d", m.UsersLag)
+		out.wait("%s has not received the latest ACL changes yet", name).advise("it lacks %d", m.UsersLag)
 	}
 	if isNewlySilent(m) {
 		out.wait("%s has not answered just now, and may be frozen or overloaded", name).advise("ask again")
@@ -224,10 +224,10 @@ func (s Status) addDeparture(m Member, missed bool, out *Findings) {
 	if heir := m.Successor; heir != "" {
 		name := m.Name
 		if IsDown(m) {
-			out.do("%s is down, and %s is to take its place", name, heir).advise("start %s with --join; or start %s again, and take that back:", heir, name).
+			out.do("%s is down, and %s is to take its place", name, heir).advise("start %s with --join; or start %s again, and cancel the replacement:", heir, name).
 				run(s.command("replace " + name + " --cancel"))
 		} else {
-			out.do("%s is to take the place of %s", heir, name).advise("start it with --join; or take that back:").run(s.command("replace " + name + " --cancel"))
+			out.do("%s is to take the place of %s", heir, name).advise("start it with --join; or cancel the replacement:").run(s.command("replace " + name + " --cancel"))
 		}
 	}
 	switch {
@@ -236,25 +236,25 @@ func (s Status) addDeparture(m Member, missed bool, out *Findings) {
 		gone := s.downAndLeaving()
 		switch most := s.N - s.W; {
 		case len(gone) <= most && m.SoleSlots > 0:
-			out.do("%s is down, and cannot hand over what only it has", m.Name).advise("start it again; if it is gone for good, give that up:").
+			out.do("%s is down, and cannot hand over writes that only it has", m.Name).advise("start it again; if it is gone for good, give those writes up:").
 				run(s.removalCommand(m.Name))
 		case len(gone) <= most || !s.anyTransfer():
-			out.wait("%s is leaving, and is down", m.Name).advise("the others take over what it owned")
+			out.wait("%s is leaving, and is down", m.Name).advise("the other nodes take over its slots")
 		case gone[0] == m.Name: // one finding for all of them
 			out.do("%s are leaving, and are down", strings.Join(gone, ", ")).
-				advise("what only they have cannot be taken over. Start one of them again; if they are gone for good, give that up:").
+				advise("writes that only they have cannot be handed over. Start one of them again; if they are gone for good, give those writes up:").
 				run(s.planCommand("remove " + gone[0] + " --force"))
 		}
 	case len(s.downPendingOwners()) > 0:
-		otherwise := "say"
+		otherwise := "run"
 		if s.stayingMembers() < s.N {
-			otherwise = "let another node join, say"
+			otherwise = "add a node, run"
 		}
 		down := strings.Join(s.downPendingOwners(), ", ")
 		out.do("%s is leaving, and waits for %s, down now", m.Name, down).advise("start %s again; or %s %s once more, and others that are up take over instead. "+
 			"It may not stop until %[1]s is back or removed", down, otherwise, s.command("leave "+m.Name+" --wait 0"))
 	default:
-		out.wait("%s is leaving", m.Name).advise("the others take over what it owns, and then it stops")
+		out.wait("%s is leaving", m.Name).advise("the other nodes take over its slots, and then it stops")
 	}
 }
 
@@ -276,7 +276,7 @@ func (s Status) downPendingOwners() []string {
 // addLag adds a member's anti-entropy lag.
 func addLag(m Member, out *Findings) {
 	if m.Unsynced > 0 && m.Lag >= slowSync {
-		out.wait("%s compares with the other owners what was written up to %v ago",
+		out.wait("%s is behind with anti-entropy repair, by up to %v",
 			m.Name, m.Lag.Round(time.Second))
 	}
 }

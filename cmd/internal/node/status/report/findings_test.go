@@ -75,14 +75,14 @@ func TestFindings(t *testing.T) {
 		"down": {threeMembers(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n1", "hints-for", kept(9000), "n1", "lag", int64(99_000)),
 			ActionNeeded, "To do: n2 is down: start it again on its host, where its log says why it stopped. The other nodes serve every key meanwhile. If its disk is lost, start it with an empty --data-dir. Only if it is gone for good: dynaring cluster replace n2 <new-name>", nil},
 		"frozen": {threeMembers(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n2", "silent", "yes"),
-			ActionNeeded, "To do: n2 does not answer, and may still be running: see whether its process is frozen", nil},
+			ActionNeeded, "To do: n2 does not answer, and may still be running: check whether its process is frozen", nil},
 		"frozen a moment ago": {threeMembers(t, "n2", "state", "down", "n2", "condition", nil), Converging, "Nothing to do but wait: n2 has not answered just now", nil},
 		"failed": {threeMembers(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n2", "failure", "its disk is gone"),
 			ActionNeeded, "To do: n2 has failed: its disk is gone", nil},
 		"its disk hangs":         {threeMembers(t, "n2", "disk", "the disk of n2 has not answered"), ActionNeeded, "To do: the disk of n2 has not answered", nil},
-		"its file is refused":    {threeMembers(t, "n2", "users-file", "it is old"), ActionNeeded, "To do: the file of users at n2 is not applied: it is old. ", nil},
-		"its users may be stale": {threeMembers(t, "n2", "users-stale", "yes"), Converging, "Nothing to do but wait: n2 goes by the users that it last knew", nil},
-		"its users lag":          {threeMembers(t, "n2", "users-lag", int64(2)), Converging, "Nothing to do but wait: n2 has yet to learn the latest changes to the users: it lacks 2", nil},
+		"its file is refused":    {threeMembers(t, "n2", "users-file", "it is old"), ActionNeeded, "To do: the ACL file at n2 is not applied: it is old. ", nil},
+		"its users may be stale": {threeMembers(t, "n2", "users-stale", "yes"), Converging, "Nothing to do but wait: n2 keeps using its cached ACLs", nil},
+		"its users lag":          {threeMembers(t, "n2", "users-lag", int64(2)), Converging, "Nothing to do but wait: n2 has not received the latest ACL changes yet: it lacks 2", nil},
 		"to be replaced":         {threeMembers(t, "n2", "heir", "n7"), ActionNeeded, "To do: n7 is to take the place of n2: start it with --join", nil},
 		"too many down": {threeMembers(t, "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen, "n3", "state", "down", "n3", "condition", nil, "n3", "seen-by", []any{[]any{"n1", "down"}}, "n1", "condition", "noquorum", "n1", "reason", "too few"),
 			ActionNeeded, "Outage: n1 cannot serve every key: too few", []string{"n2, n3 are down: start them again on their hosts, where their logs say why they stopped. If one has lost its disk, start it with an empty --data-dir. Only if one is gone for good: dynaring cluster replace <name> <new-name>"}},
@@ -91,7 +91,7 @@ func TestFindings(t *testing.T) {
 		"too many lack data, and the other is full": {threeMembers(t, "n1", "condition", "taking-over", "n1", "reason", "soon", "n3", "condition", "disk-full", "n3", "reason", "free some space"),
 			ActionNeeded, "Outage: n1 cannot serve every key yet: soon", []string{"n3 cannot serve every key: free some space"}},
 		"two gone": {threeMembers(t, "n2", "state", "down", "n2", "leaving", "yes", "n2", "condition", nil, "n2", "seen-by", unseen, "n3", "state", "down", "n3", "leaving", "yes", "n3", "condition", nil, "n3", "seen-by", []any{[]any{"n1", "down"}}, "n1", "coming", int64(64)), ActionNeeded,
-			"To do: n2, n3 are leaving, and are down: what only they have cannot be taken over", []string{"n1 takes over 64 slots: 0%"}},
+			"To do: n2, n3 are leaving, and are down: writes that only they have cannot be handed over", []string{"n1 takes over 64 slots: 0%"}},
 		"cut": {threeMembers(t, "n2", "state", "down", "n2", "seen-by", []any{[]any{"n1", "down"}, []any{"n3", "up"}}), ActionNeeded, "To do: n2 does not answer n1, though", nil},
 		"lost by one so far": {threeMembers(t, "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", seenBy("n1", "down", "n3", "up")),
 			ActionNeeded, "To do: n2 does not answer n1, though others see it up: it may have just failed", nil},
@@ -103,15 +103,15 @@ func TestFindings(t *testing.T) {
 			Converging, "Nothing to do but wait: n3 takes over 100 slots: 45%, 3.0 MiB/s, about 1m30s left", nil},
 		"joining, and one is down": {threeMembers(t, "n3", "coming", int64(100), "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen), ActionNeeded, "To do: n2 is down", []string{"n3 takes over 100 slots: 0%"}},
 		"leaving":                  {threeMembers(t, "n3", "leaving", "yes"), Converging, "Nothing to do but wait: n3 is leaving", nil},
-		"comparing":                {threeMembers(t, "n3", "coming", int64(100), "n3", "pulled", int64(100)), Converging, "Nothing to do but wait: n3 compares with the present owners", nil},
+		"comparing":                {threeMembers(t, "n3", "coming", int64(100), "n3", "pulled", int64(100)), Converging, "Nothing to do but wait: n3 is verifying the", nil},
 		"back":                     {threeMembers(t, "n1", "hints-for", kept(9000), "n3", "hints-for", kept(10)), Converging, "Nothing to do but wait: n2 is given 600 writes that it has missed: 200/s, about 3s left", nil},
 		"just back":                {threeMembers(t, "n1", "hints-for", kept(10)), Healthy, "All is well", nil},
 		"strays":                   {threeMembers(t, "n1", "strays", int64(4000), "n1", "stray-rate", int64(800)), Converging, "Nothing to do but wait: n1 returns 4000 keys that other nodes own: 800/s, about 5s left", nil},
-		"behind":                   {threeMembers(t, "n1", "lag", int64(99_000)), Converging, "Nothing to do but wait: n1 compares", nil},
+		"behind":                   {threeMembers(t, "n1", "lag", int64(99_000)), Converging, "Nothing to do but wait: n1 is behind with anti-entropy repair", nil},
 		"dead, and to be replaced": {threeMembers(t, "n2", "heir", "n7", "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen),
 			ActionNeeded, "To do: n2 is down, and n7 is to take its place: start n7 with --join", nil},
 		"dead, and being replaced": {threeMembers(t, "n2", "leaving", "yes", "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen, "n3", "coming", int64(100)),
-			Converging, "Nothing to do but wait: n2 is leaving, and is down: the others take over", []string{"n3 takes over 100 slots: 0%"}},
+			Converging, "Nothing to do but wait: n2 is leaving, and is down: the other nodes take over", []string{"n3 takes over 100 slots: 0%"}},
 		"died while it was leaving, and nothing moves": {threeMembers(t, "n2", "leaving", "yes", "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen),
 			ActionNeeded, "To do: n2 is down: start it again", nil},
 		"has just started, and is asked": {threeMembers(t, "n1", "state", "down", "n1", "condition", nil, "n1", "seen-by", seenBy("n3", "connecting"), "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", seenBy("n3", "connecting")),
@@ -125,7 +125,7 @@ func TestFindings(t *testing.T) {
 		"back, and not caught up": {threeMembers(t, "n3", "reunions", resyncsOf("n1", 100, 50, "n2", 100, 0), "n1", "reunions", resyncsOf("n3", 100, 70)),
 			Converging, "Nothing to do but wait: n3 compares its data with n1, n2, in case it has missed something: 40%", nil},
 		"without the secret": {threeMembers(t, "n3", "state", "down", "n3", "condition", nil, "n3", "seen-by", seenBy("n1", "other-secret", "n2", "other-secret")),
-			ActionNeeded, "To do: n3 has another --cluster-secret than n1, n2, or none: start it again with theirs", nil},
+			ActionNeeded, "To do: n3 has another --cluster-secret than n1, n2, or none: restart it with their secret", nil},
 		"without the secret, and is asked": {threeMembers(t, "n1", "state", "down", "n1", "condition", nil, "n1", "seen-by", seenBy("n3", "other-secret"), "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", seenBy("n3", "other-secret")),
 			ActionNeeded, "To do: n3 has another --cluster-secret than n1, n2, or none", nil},
 		"its certificate is refused": {threeMembers(t, "n3", "state", "down", "n3", "condition", nil, "n3", "seen-by", seenBy("n1", "apart", "n2", "apart")).withIncompatible("n1 refuses the certificate of n3"),
@@ -172,7 +172,7 @@ func TestSuggestionsNameTheNode(t *testing.T) {
 // A member that is leaving does not count among those that can take the place of one that is down.
 func TestAdviceCountsOnlyMembersThatStay(t *testing.T) {
 	s := threeMembers(t, "n1", "leaving", "yes", "n2", "state", "down", "n2", "condition", nil, "n2", "coming", int64(100), "n2", "seen-by", seenBy("n1", "down", "n3", "down"))
-	for n, wanted := range map[int][]string{1: {"cluster remove n2", "start n2 again; or say"}, 2: {"cluster replace n2", "or let another node join, say"}} {
+	for n, wanted := range map[int][]string{1: {"cluster remove n2", "start n2 again; or run"}, 2: {"cluster replace n2", "or add a node, run"}} {
 		s.N = n
 		for _, want := range wanted {
 			if !slices.ContainsFunc(s.Findings(), func(f Finding) bool { return strings.Contains(f.String(), want) }) {

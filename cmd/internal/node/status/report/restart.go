@@ -43,7 +43,7 @@ func (s Status) RestartRisks() (risks []string) {
 		}
 	}
 	if copies < int64(min(s.N, len(s.Members)))*ring.Slots {
-		risks = append(risks, "some keys lack a copy until their new owner has received them")
+		risks = append(risks, "some keys lack a replica until rebalancing has finished")
 	}
 	for _, t := range s.resyncs() {
 		risks = append(risks, t.Node+" "+t.What)

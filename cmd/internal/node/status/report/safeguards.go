@@ -30,7 +30,7 @@ func (s Status) safeguardNotes() (notes []string) {
 		}
 	}
 	if len(s.OldDumps) > 0 {
-		notes = append(notes, "no node renews Redis's file "+strings.Join(s.OldDumps, ", ")+", so a job that copies it saves old data: "+
+		notes = append(notes, "no node updates Redis's file "+strings.Join(s.OldDumps, ", ")+", so a job that copies it saves old data: "+
 			"once the data have moved in, move the file away, or name it as save-to, which only SAVE and BGSAVE write")
 	}
 	return notes

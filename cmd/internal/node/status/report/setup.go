@@ -48,7 +48,7 @@ func (s Status) addBlockedUDP(out *Findings) {
 	}
 	for _, from := range slices.Sorted(maps.Keys(receivers)) {
 		out.do("UDP is blocked from %s to %s", from, strings.Join(receivers[from], ", ")).
-			advise("changes spread slowly, and nodes may be taken for dead. Open the gossip port for UDP as well as TCP")
+			advise("changes spread slowly, and nodes may wrongly be marked as down. Open the gossip port for UDP as well as TCP")
 	}
 }
 

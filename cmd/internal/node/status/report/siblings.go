@@ -9,7 +9,7 @@ type Siblings struct {
 
 func (s Status) addSiblings(out *Findings) {
 	for _, k := range s.Siblings {
-		out.do("%s has %d siblings, and gets no more than %d", k.Key, k.Count, k.Limit).advise("read them with DGET, and write their merge with its context. " +
-			"Then mend the client that sends DPUT without a context, or with an old one")
+		out.do("%s has %d siblings, and the limit is %d", k.Key, k.Count, k.Limit).advise("read them with DGET, and write their merge with its context. " +
+			"Then fix the client that sends DPUT without a context, or with an old one")
 	}
 }

@@ -153,12 +153,12 @@ func (s Status) takeHomeCommand(databases string) string {
 func (s Status) addLink(site Site, out *Findings) {
 	name := site.Name
 	if site.Held {
-		out.do("an operator has suspended replication with site %s", name).advise("no writes pass to it or from it. When they should again:").
+		out.do("an operator has suspended replication with site %s", name).advise("no writes are replicated to it or from it. To resume:").
 			run(s.command("site resume " + name))
 	}
 	switch {
 	case site.IsAway():
-		out.do("site %s does not answer", name).advise("see whether the link is cut or its nodes are down. %s Only if it is gone for good:", s.whileAway(site)).
+		out.do("site %s does not answer", name).advise("check whether the link is cut or its nodes are down. %s Only if it is gone for good:", s.whileAway(site)).
 			run(s.planCommand("site remove " + name + " --force"))
 		if site.Homes != "" && s.ownSite().isLasting() {
 			out.do("site %s is the home of databases %s", name, site.Homes).

@@ -44,7 +44,7 @@ func (s Status) StallFindings() (out Findings) {
 	}
 	for _, st := range failing {
 		out.do("%s is stalled at %s", st.Job, strings.Join(nodes[st.Job], ", ")).advise("%s has made no progress for %v, and its last error is %q. %s"+
-			"Mend the cause, and the work resumes by itself. If you find none, restart the node that the error names, or else %[1]s", st.Node, st.For, st.Error, stallEffects[stall.Work(st.Work)])
+			"Fix the cause, and the work resumes by itself. If you find none, restart the node that the error names, or else %[1]s", st.Node, st.For, st.Error, stallEffects[stall.Work(st.Work)])
 	}
 	for _, members := range slices.Sorted(maps.Keys(waiting)) {
 		jobs := slices.Compact(slices.Sorted(slices.Values(waiting[members])))

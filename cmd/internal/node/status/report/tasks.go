@@ -37,14 +37,14 @@ func (s Status) addTasks(out *Findings) {
 		at := strings.Join(s.membersWhere(func(m Member) bool { return hasTask(m, Task(task)) }), ", ")
 		switch Task(task) {
 		case ReloadFailed:
-			out.do("the last SIGHUP has failed at %s", at).advise("the log says why. Mend the configuration, or a restart may fail too, and send SIGHUP again")
+			out.do("the last SIGHUP has failed at %s", at).advise("the log says why. Fix the configuration, or a restart may fail too, and send SIGHUP again")
 		case RestartNeeded:
 			out.do("changed settings wait for a restart of %s", at).advise("the log names them. Restart one node at a time")
 		case RescuePassword:
-			out.do("--rescue-password is set at %s", at).advise("the user rescue may do everything. Remove it once you are back in, and send SIGHUP")
+			out.do("--rescue-password is set at %s", at).advise("the user rescue has all permissions. Remove it once you are back in, and send SIGHUP")
 		case IgnoredPassword:
 			out.do("--requirepass at %s is not the cluster's password", at).
-				advise("it is ignored, because it may be an old one, or a file of users overrules it. Give those nodes the present password, or none")
+				advise("it is ignored, because it may be an old one, or an ACL file overrides it. Give those nodes the current password, or none")
 		case RefusedStrictPrefixes:
 			out.do("--strict-prefixes at %s has no effect", at).
 				advise("those keys are not strict, and the log says why. Finish the upgrade, or give every database a home")
@@ -67,7 +67,7 @@ func (s Status) addTasks(out *Findings) {
 				out.do("--r 1 --w 1 is set only at %s", at).advise("reads can miss acknowledged writes. Restart with the quorums of the other nodes")
 			}
 		default:
-			out.do("%s reports a task that this program does not know", at).advise("ask with a newer one about %s", task)
+			out.do("%s reports a problem that this release does not know", at).advise("use a newer release to ask about %s", task)
 		}
 	}
 }
@@ -88,7 +88,7 @@ func (s Status) addMissingZones(out *Findings) {
 	without := s.membersWhere(func(m Member) bool { return m.Zone == "" && m.IgnoredZone == "" && !m.Leaving })
 	zoned := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Zone != "" })
 	if len(without) > 0 && zoned && len(s.Members) > s.N {
-		out.do("other members have a zone, but not %s", strings.Join(without, ", ")).advise("copies of a key may share a failure domain. Give each its zone:").
+		out.do("other members have a zone, but not %s", strings.Join(without, ", ")).advise("replicas of a key may share a failure domain. Give each its zone:").
 			run(s.planCommand("set " + without[0] + " --zone <zone>"))
 	}
 }

@@ -29,7 +29,7 @@ func TestWhatIsLeftToDoIsNotWell(t *testing.T) {
 	}{
 		{tasks(threeMembers(t), "", "reload-failed"), "To do: the last SIGHUP has failed at n2: "},
 		{tasks(threeMembers(t), "disk-low", "", "disk-low"), "To do: under a fifth of the disk is free at n1, n3: "},
-		{tasks(threeMembers(t), "newer"), "To do: n1 reports a task that this program does not know"},
+		{tasks(threeMembers(t), "newer"), "To do: n1 reports a problem that this release does not know"},
 		{tasks(threeMembers(t), "quorum-of-one"), "To do: --r 1 --w 1 is set only at n1: "},
 		{tasks(threeMembers(t), "quorum-of-one", "quorum-of-one", "quorum-of-one"), "All is well"},
 		{tasks(threeMembers(t, with("version", "0.15.0", "0.14.0", "0.14.0")...), "quorum-of-one"), "To do: --r 1 --w 1 is set only at n1: "},

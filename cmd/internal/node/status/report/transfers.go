@@ -81,7 +81,7 @@ func (s Status) resyncs() (out []Transfer) {
 func slotTransfer(m Member, pending int64) Transfer {
 	name, slots, pulled := m.Name, Plural(int(pending), "slot"), max(m.Pulled, 0)
 	if pulled >= pending {
-		return Transfer{Node: name, What: "compares with the present owners the " + slots + " that it takes over", Done: -1}
+		return Transfer{Node: name, What: "is verifying the " + slots + " that it takes over", Done: -1}
 	}
 	t := Transfer{Node: name, What: "takes over " + slots, Done: float64(pulled) / float64(pending), Left: max(m.PullLeft, 0)}
 	if rate := m.PullRate; rate > 0 {

@@ -17,10 +17,10 @@ func (s Status) addUserFiles(out *Findings) {
 		told = append(told, why)
 		names := strings.Join(s.membersWhere(func(other Member) bool { return other.UsersFile == why }), ", ")
 		if m.UsersFileDue {
-			out.wait("the file of users at %s is not applied yet", names).advise("%s", why)
+			out.wait("the ACL file at %s is not applied yet", names).advise("%s", why)
 			continue
 		}
-		out.do("the file of users at %s is not applied", names).advise("%s. The log of %s names the users that differ. "+
+		out.do("the ACL file at %s is not applied", names).advise("%s. The log of %s names the users that differ. "+
 			"If the file is right, run ACL LOAD there, which replaces all users; "+
 			"if the cluster is, correct the file and restart, or run ACL SAVE", why, m.Name)
 	}
