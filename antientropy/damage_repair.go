@@ -117,7 +117,7 @@ func (m *DamageRepairer) repairRows(ctx context.Context, lost bool) {
 		}
 		n, err := m.store.Repair(ctx, b.all)
 		if n > 0 {
-			m.opts.Logger.Info("repaired damaged rows from the other owners", "rows", n)
+			m.opts.Logger.Info("repaired damaged rows from the other replicas", "rows", n)
 		}
 		if job.Record("store", err) != nil && ctx.Err() == nil {
 			m.opts.Logger.Warn("cannot repair damaged rows, will try again", "err", err)
@@ -181,7 +181,7 @@ func (m *DamageRepairer) fetchMerged(ctx context.Context, p *ring.Preference, k 
 		need = others
 	}
 	if got < need {
-		return nil, fmt.Errorf("too few of the other owners answer: %d of %d: %w", got, need, failed)
+		return nil, fmt.Errorf("too few of the other replicas answer: %d of %d: %w", got, need, failed)
 	}
 	return cell, nil
 }

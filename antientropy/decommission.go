@@ -245,7 +245,7 @@ func (d *Decommission) announceRemoval(ctx context.Context, v *gossip.View, acto
 			continue
 		}
 		if knows, err := hasSameHistory(ctx, d.peers, v, m.Name); !knows {
-			return cmp.Or(err, fmt.Errorf("%s knows another history of the ring", m.Name))
+			return cmp.Or(err, fmt.Errorf("%s has a different ring history", m.Name))
 		}
 	}
 	if err := d.HandOverRegisters(ctx); err != nil {

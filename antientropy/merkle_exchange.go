@@ -353,7 +353,7 @@ func (e *Exchange) answerWaiters() {
 		w.req.Reply(nil)
 	}
 	for _, w := range late {
-		w.req.Fail(peer.CodeFailed, "the full comparison with the other owners timed out")
+		w.req.Fail(peer.CodeFailed, "the full comparison with the other replicas timed out")
 	}
 }
 

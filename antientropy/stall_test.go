@@ -64,7 +64,7 @@ func TestStalledLeave(t *testing.T) {
 		n4.awaitStall(stall.Handoff, "", idle)
 		o.node("n2").historySalt.Store(1)
 		announcing.set(nil)
-		n4.awaitStall(stall.Leave, "n2 knows another history", idle)
+		n4.awaitStall(stall.Leave, "n2 has a different ring history", idle)
 		o.node("n2").historySalt.Store(0)
 		n4.awaitStall(stall.Leave, "", idle)
 		if _, stays := o.View().Ring.Member("n4"); stays {

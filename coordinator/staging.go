@@ -9,7 +9,7 @@ import (
 
 // This file drives a [command.Staging].
 
-const errStagingLost = command.Fault("TRYAGAIN a very large value was interrupted on its way to the key's owners: nothing was done")
+const errStagingLost = command.Fault("TRYAGAIN a very large value was interrupted on its way to the key's replicas: nothing was done")
 
 // runStaged runs a call whose new value is too large for one write.
 func (p *Pipeline) runStaged(ctx context.Context, c *command.Call) (command.Reply, error) {

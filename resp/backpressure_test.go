@@ -179,7 +179,7 @@ func TestTotalOutputIsBounded(t *testing.T) {
 		if got := n.server.Stats(); got.Unread != 0 || got.Clients != 2 {
 			t.Errorf("after %d minutes: %+v", asked/50, got)
 		}
-		if got := strings.Count(log.String(), `cut off`); got != 5 || !strings.Contains(log.String(), unreadLimit) {
+		if got := strings.Count(log.String(), `too slowly`); got != 5 || !strings.Contains(log.String(), unreadLimit) {
 			t.Errorf("logged: %s", log.String())
 		}
 		if err := stop(); err != nil {

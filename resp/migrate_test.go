@@ -20,8 +20,8 @@ const (
 	maxLockedBytes = 8 << 20
 
 	errMigrateWithin  = "ERR the target is a node of this cluster, which has the keys already: nothing was done"
-	errMigrateChanges = "ERR others change a key again and again while it is under way: it is still here, and the target instance has an older value"
-	errMigrateGone    = "ERR a key was deleted here while it was under way: the target instance still has it"
+	errMigrateChanges = "ERR other clients keep changing a key while it is being migrated: it is still here, and the target instance has an older value"
+	errMigrateGone    = "ERR a key was deleted here while it was being migrated: the target instance still has it"
 	errReading        = "IOERR error or timeout reading to target instance"
 	errWriting        = "IOERR error or timeout writing to target instance"
 	errConnecting     = "IOERR error or timeout connecting to the client"

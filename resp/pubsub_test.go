@@ -265,7 +265,7 @@ func TestSlowSubscriber(t *testing.T) {
 				if cut < c.first || cut > c.last {
 					t.Errorf("cut off after %d messages, want %d to %d", cut, c.first, c.last)
 				}
-				if logged := strings.Count(log.String(), "cut off"); logged > 1 || (logged == 1) != (c.last > 0) {
+				if logged := strings.Count(log.String(), "too slowly"); logged > 1 || (logged == 1) != (c.last > 0) {
 					t.Errorf("logged: %s", log.String())
 				}
 				if c.last > 0 {

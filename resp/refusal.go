@@ -23,5 +23,5 @@ func (b *batch) noteRefusal(st *step, reply []byte) {
 		name = string(bytes.ToLower(st.args[0]))
 	}
 	text, _, _ := bytes.Cut(reply[1:], []byte("\r"))
-	b.s.Log.Warn("a request was refused for its memory", "command", name, "addr", b.ss.Addr, "refusals", count, "reply", string(text))
+	b.s.Log.Warn("a request was refused because it needs too much memory", "command", name, "addr", b.ss.Addr, "refusals", count, "reply", string(text))
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
-const errTooLate = "ERR the script has run for more than 1m0s, and was ended: nothing that it did is kept"
+const errTooLate = "ERR the script has run for more than 1m0s, and was aborted: its writes are discarded"
 
 // TestEndlessScript: a script that does not end is ended, whatever it catches.
 func TestEndlessScript(t *testing.T) {

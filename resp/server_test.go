@@ -316,7 +316,7 @@ func TestExecute(t *testing.T) {
 		x.Commands = append(x.Commands, forward.Command{Args: words(line)})
 	}
 	coordinator.NewRunner(n, n.server.Env()).Execute(t.Context(), quorum.Request{}, x)
-	const unknown = "-ERR the node that runs this command does not know it as one on a key: are all nodes of the same release?\r\n"
+	const unknown = "-ERR the node that runs this command does not know it as a key command: do all nodes run the same release?\r\n"
 	want := []string{
 		"+OK\r\n", "$1\r\n1\r\n", "_\r\n", "", ":2\r\n", "*1\r\n$1\r\n2\r\n", ":1\r\n",
 		unknown, unknown, "", unknown,

@@ -78,9 +78,9 @@ var ErrDamaged = errors.New("its files are damaged")
 
 // Advice for the operator of a store that has failed.
 const (
-	adviceDamaged = "move the directory away and start the node with an empty one, under its name and with --join: the other nodes give it back what they hold"
+	adviceDamaged = "move the directory away and start the node with an empty one, under its name and with --join: it then copies its data from the other nodes"
 	adviceGone    = "stop the node with SIGTERM; if the directory was only moved or unmounted, put it back and start the node again, " +
-		"else start it with an empty one, under its name and with --join: the other nodes give it back what they hold"
+		"else start it with an empty one, under its name and with --join: it then copies its data from the other nodes"
 	adviceFull   = "its data are still there: start the node again to read them, and free some space or enlarge the disk for writes"
 	adviceFiles  = "its data are still there: allow the node more open files (ulimit -n, LimitNOFILE), and start it again"
 	adviceFailed = "its data are still there, unless the disk has lost them: start the node again; if that fails, the machine's log says more about the disk"

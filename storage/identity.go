@@ -40,7 +40,7 @@ func (s *Store) loadIdentity(stopped string) error {
 		}
 	default:
 		actor.Inc++
-		s.logger.Warn("the last stop was not clean: recovered from the log, under a new incarnation", "actor", actor)
+		s.logger.Warn("the last stop was not clean: recovered from the write-ahead log, under a new incarnation", "actor", actor)
 	}
 	if err := s.writeIdentity(actor); err != nil {
 		return err

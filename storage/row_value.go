@@ -113,7 +113,7 @@ func DamagedRow(row []byte, bytes int, why string) *DamagedRowError {
 
 // Error names the key, and says what happens to it.
 func (e *DamagedRowError) Error() string {
-	const fate = "it is not served, and is repaired from the other owners; if it happens again look for a failing disk or memory"
+	const fate = "it is not served, and is repaired from the other replicas; if it happens again look for a failing disk or memory"
 	if owner, slot, db, key, err := rowkey.ParseHint(e.Row); err == nil {
 		return fmt.Sprintf("the hint of key %.128q in slot %d%s for %s is damaged: %s; %s will run a full anti-entropy comparison", key, slot, ofDB(db), owner, e.why, owner)
 	}

@@ -123,7 +123,7 @@ func TestDamagedRow(t *testing.T) {
 		if v != nil || !errors.Is(err, ErrDamaged) || errors.Is(err, ErrFailed) {
 			t.Fatalf("%s: %q, %v", k, v, err)
 		}
-		wantText(t, err, `"`+k+`"`, "slot 1", "other owners")
+		wantText(t, err, `"`+k+`"`, "slot 1", "other replicas")
 	}
 	var sound, bad []string
 	err = s.Scan(t.Context(), rowkey.AppendSlotStart(nil, 0), rowkey.AppendSlotStart(nil, Slots), 0, func(r, value []byte, damaged error) (bool, error) {

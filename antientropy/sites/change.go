@@ -324,7 +324,7 @@ func planSuspend(r, site *ring.Ring) (plan, error) {
 	}
 	return plan{
 		[]ring.Event{holdEvent(site.OtherSites())},
-		fmt.Sprintf("No writes pass between site %s and the others, even if it answers, until you say: dynaring cluster site resume %[1]s. No write is lost, and the sites converge after that.", site.Site()),
+		fmt.Sprintf("No writes pass between site %s and the others, even if it answers, until you run: dynaring cluster site resume %[1]s. No write is lost, and the sites converge after that.", site.Site()),
 	}, nil
 }
 

@@ -121,7 +121,7 @@ func (c *Collector) inspectAt(ctx context.Context, member string, cells []candid
 }
 
 // errHistory: a member has another ring history than this node.
-var errHistory = errors.New("knows another history of the ring")
+var errHistory = errors.New("has a different ring history")
 
 // passBarrier runs the barrier with those of some members whose last one is no longer valid. It sets aside
 // and returns the ones that fail.

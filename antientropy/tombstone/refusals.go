@@ -19,8 +19,8 @@ type reason string
 const (
 	hasHint   reason = "keeps hints of %s"
 	hasStray  reason = "holds %s that it is to give back"
-	hasOther  reason = "does not hold the same as others of %s"
-	notDead   reason = "does not take %s for dead yet"
+	hasOther  reason = "differs from the other replicas in %s"
+	notDead   reason = "does not consider %s deleted or expired yet"
 	noRefusal reason = ""
 )
 

@@ -39,7 +39,7 @@ func TestRefusals(t *testing.T) {
 	want(0, "")
 	take(0, cells(1, 1, 2), hint, other, hint)
 	want(refusalShown-1, "")
-	want(refusalShown, "n2 does not hold the same as others of 1 dead cell (since 2026-01-02T03:04:05Z); "+
+	want(refusalShown, "n2 differs from the other replicas in 1 dead cell (since 2026-01-02T03:04:05Z); "+
 		"n4 keeps hints of 2 dead cells (since 2026-01-02T03:04:05Z)")
 	take(30*time.Second, cells(1, 1), hint, refusal{})
 	want(30*time.Second, "n4 keeps hints of 2 dead cells (since 2026-01-02T03:04:05Z)")

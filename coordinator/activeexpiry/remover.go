@@ -94,7 +94,7 @@ func (r *Remover) Run(ctx context.Context) error {
 		more, err := r.runRound(ctx, refresh)
 		switch {
 		case err != nil:
-			r.o.Logger.Debug("the removal of expired fields is put off", "err", err)
+			r.o.Logger.Debug("the removal of expired fields is postponed", "err", err)
 			_ = wakeup.Sleep(ctx, retryPause)
 		case !more:
 			_ = wakeup.Sleep(ctx, tick)

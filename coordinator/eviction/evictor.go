@@ -37,7 +37,7 @@ const (
 // Why a node stays over the bound.
 var (
 	ErrNoCandidates = errors.New("no key is left that maxmemory-policy, evict-databases and strict-prefixes allow to evict")
-	ErrCatchingUp   = errors.New("this node holds keys that the other owners have deleted, and is catching up")
+	ErrCatchingUp   = errors.New("this node holds keys that the other replicas have deleted, and is catching up")
 
 	errReplicasDiffer = errors.New("the slot leaders hold other versions of the keys than this node, until anti-entropy has run")
 )

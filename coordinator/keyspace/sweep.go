@@ -192,7 +192,7 @@ func (s *sweeper) ownedPage(at Position, to uint16) (page sweepPage, err error) 
 func (s *sweeper) wants(c *version.Cell) bool { return s.withDead || len(c.Siblings(s.deadBy)) > 0 }
 
 // errHandoffsUnread: a node has failed to list its hints or strays.
-var errHandoffsUnread = errors.New("a node's hints and strays cannot be read")
+var errHandoffsUnread = errors.New("a node's hints and misplaced keys cannot be read")
 
 // sweepHandoffs gives handle the cells that members have yet to hand off: hints and strays.
 // Unreachable members are left out: no quorum relies on their copies.
@@ -205,7 +205,7 @@ func (s *sweeper) sweepHandoffs(v *route.View) error {
 		g.Go(func() error {
 			err := s.sweepHandoffsOf(v, m.Name)
 			if errors.Is(err, errHandoffsUnread) {
-				s.sc.log.Warn("flush continues without a node's hints and strays", "node", m.Name, "err", err)
+				s.sc.log.Warn("flush continues without a node's hints and misplaced keys", "node", m.Name, "err", err)
 				return nil
 			}
 			return err

@@ -87,7 +87,7 @@ func classify(err error) (_ blame, text string, detail error) {
 	case errors.Is(err, peer.ErrTooLarge):
 		return blameRequest, "ERR ", peer.ErrTooLarge
 	case storage.IsDamagedRow(err):
-		return blameNode, "ERR this node's copy of the key is damaged, and is replaced as soon as enough of the other owners answer: nothing was stored, try again", nil
+		return blameNode, "ERR this node's copy of the key is damaged, and is repaired as soon as enough of the other replicas answer: nothing was stored, try again", nil
 	case errors.Is(err, replica.ErrClosed), errors.Is(err, storage.ErrClosed):
 		return blameNode, "ERR this node is shutting down, nothing was stored: connect to another one", nil
 	case errors.Is(err, panics.ErrContained):
@@ -95,7 +95,7 @@ func classify(err error) (_ blame, text string, detail error) {
 	case errors.Is(err, storage.ErrFailed):
 		return blameNode, "ERR this node's data directory failed, it serves nothing until it is started again: see its log", nil
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return blameCluster, "NOQUORUM the request's time was up before enough owners answered", nil
+		return blameCluster, "NOQUORUM the request timed out before enough replicas answered", nil
 	}
 	return blameNode, "ERR ", errUnexpected
 }

@@ -16,9 +16,9 @@ import (
 var (
 	// ErrNotOwner: this node is not a current owner of the key, so the write's origin has
 	// another ring. The write was not started here, and the origin tries another owner.
-	ErrNotOwner = errors.New("this node is not a present owner of the key: nothing was started here")
+	ErrNotOwner = errors.New("this node is not a current owner of the key: nothing was started here")
 	// ErrBusy: the request's time was over before it was admitted.
-	ErrBusy = errors.New("the nodes that store the key have too much to do: nothing was stored, try again")
+	ErrBusy = errors.New("the nodes that store the key are overloaded: nothing was stored, try again")
 )
 
 // ErrNoOtherSite refuses a pop under [Quorum.TwoSites].
@@ -90,7 +90,7 @@ func (e *NoQuorumError) Is(target error) bool { return e.Why.Is(target) }
 func (e *NoQuorumError) Error() string {
 	switch {
 	case e.Strict:
-		return fmt.Sprintf("a strict key needs a majority of its owners, and %d of the %d needed can be reached: nothing was stored, try again", e.Got, e.Need)
+		return fmt.Sprintf("a strict key needs a majority of its replicas, and %d of the %d needed can be reached: nothing was stored, try again", e.Got, e.Need)
 	case e.Op == OpWrite:
 		return fmt.Sprintf("%d of the %d nodes needed for the write can be reached: nothing was stored, try again", e.Got, e.Need)
 	case e.Op == OpTransaction && e.Why.Text != "":
@@ -98,7 +98,7 @@ func (e *NoQuorumError) Error() string {
 	case e.Op == OpTransaction:
 		return fmt.Sprintf("%d of the %d nodes needed can be reached: nothing was done, try again", e.Got, e.Need)
 	case e.Op == OpCheck && e.Unknown:
-		return "no owner of the key answered, and the others keep nothing of it: nothing was stored, try again"
+		return "no replica of the key answered, and no other node holds it: nothing was stored, try again"
 	case e.Op == OpCheck:
 		return fmt.Sprintf("%d of the %d nodes that have to be read before the write answered: nothing was stored, try again", e.Got, e.Need)
 	case e.Op == OpRoute && e.Why.Text != "":
@@ -106,7 +106,7 @@ func (e *NoQuorumError) Error() string {
 	case e.Op == OpRoute:
 		return "no node that could run the command can be reached: nothing was started, try again"
 	case e.Unknown:
-		return "no owner of the key answered, and the others keep nothing of it, try again"
+		return "no replica of the key answered, and no other node holds it, try again"
 	}
 	text := fmt.Sprintf("%d of the %d nodes needed for the %s answered, try again", e.Got, e.Need, e.Op)
 	if len(e.Slots) > 0 {

@@ -26,7 +26,7 @@ func (rt *Router) RefuseUnowned(kind uint8, body []byte, from Answerer) bool {
 	if rt.ownership.ownsEverySlot(r, rt.opts.Self) || rt.answersFor(r, kind, body) {
 		return false
 	}
-	from.Fail(peer.CodeNotOwner, "this node is not a present owner of all the slots it was asked about")
+	from.Fail(peer.CodeNotOwner, "this node is not a current owner of all the slots it was asked about")
 	return true
 }
 

@@ -48,7 +48,7 @@ type NoQuorumError struct {
 }
 
 func (e *NoQuorumError) Error() string {
-	return fmt.Sprintf("too few owners of %s are left for a read quorum without %s: bring the missing nodes back and try again, "+
+	return fmt.Sprintf("too few replicas of %s are left for a read quorum without %s: bring the missing nodes back and try again, "+
 		"or save the rest with dynaring backup --partial", route.DescribeSlots(e.Slots), describeAbsences(e.Missing))
 }
 

@@ -46,11 +46,11 @@ func checkPrefix(prefix string) error {
 	case len(prefix) > MaxPrefixBytes:
 		return fmt.Errorf("has a prefix of %d bytes, and the limit is %d", len(prefix), MaxPrefixBytes)
 	case !utf8.ValidString(prefix) || strings.ContainsFunc(prefix, func(r rune) bool { return !unicode.IsPrint(r) }):
-		return errors.New("must be printable text in UTF-8, with blanks between the prefixes")
+		return errors.New("must be printable text in UTF-8, with spaces between the prefixes")
 	case strings.ContainsAny(prefix, `*?[]\`):
 		return fmt.Errorf(`takes prefixes, not patterns such as '%s': leave out * ? [ ] and \`, prefix)
 	case strings.ContainsAny(prefix, `,"'`):
-		return fmt.Errorf("takes prefixes with blanks between them, and no commas or quotes as in '%s'", prefix)
+		return fmt.Errorf("takes prefixes with spaces between them, and no commas or quotes as in '%s'", prefix)
 	}
 	return nil
 }

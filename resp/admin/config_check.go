@@ -199,7 +199,7 @@ func checkMaxData(_, text string) (string, error) {
 	if fractionalSize.MatchString(text) {
 		return "", fault("argument must not have a fraction: use a smaller unit, as in 1536mb for 1.5gb")
 	} else if match == nil {
-		return "", fault("argument must be a memory value, such as 500mb or 20gb, or 0 for no bound")
+		return "", fault("argument must be a memory value, such as 500mb or 20gb, or 0 for no limit")
 	}
 	unit, base := int64(1), int64(1000)
 	if match[3] != "" {
@@ -213,7 +213,7 @@ func checkMaxData(_, text string) (string, error) {
 		return "", fault("argument is too large")
 	}
 	if n > 0 && n*unit < minMaxData {
-		return "", faultf("argument must be at least %dkb, or 0 for no bound: is a unit missing, as in 20gb?", minMaxData>>10)
+		return "", faultf("argument must be at least %dkb, or 0 for no limit: is a unit missing, as in 20gb?", minMaxData>>10)
 	}
 	return strconv.FormatInt(n*unit, 10), nil
 }

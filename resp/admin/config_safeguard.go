@@ -25,7 +25,7 @@ type safeguard struct {
 var safeguards = map[string]safeguard{
 	"appendfsync": {
 		func(p Protections, value string) bool { return value != "always" || p.SyncsEveryWrite },
-		"this node does not sync every write: restart it with --durability always",
+		"this node does not fsync every write: restart it with --durability always",
 	},
 	"tls-port": {
 		func(p Protections, value string) bool { return value == p.TLSPort || value == "0" && p.TLSPort == "" },

@@ -14,8 +14,8 @@ import (
 
 const (
 	// errDebug refuses clients from other machines: DEBUG is for tests on one machine.
-	errDebug    = fault(`ERR DEBUG command not allowed: this server takes it from a local connection only`)
-	errDebugOff = fault("ERR DEBUG command not allowed: to take it from local connections, write enable-debug-command local in the redis.conf")
+	errDebug    = fault(`ERR DEBUG command not allowed: this server accepts it only from a local connection`)
+	errDebugOff = fault("ERR DEBUG command not allowed: to allow it from local connections, write enable-debug-command local in the redis.conf")
 	errProtocol = fault("ERR Wrong protocol type name. Please use one of the following: string|integer|double|bignum|null|array|set|map|attrib|push|verbatim|true|false")
 )
 

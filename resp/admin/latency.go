@@ -55,7 +55,7 @@ func (a *Admin) latencyGraph(c *dispatch.Caller, args [][]byte) any {
 // latencyDoctor tells what was slow, and where to look for the cause.
 func (a *Admin) latencyDoctor(c *dispatch.Caller, _ [][]byte) any {
 	if a.config.now.Load().LatencyThreshold == 0 {
-		return proto.Text("The latency monitor is off, so there is nothing to tell. CONFIG SET latency-monitor-threshold <milliseconds> turns it on.\n")
+		return proto.Text("The latency monitor is off, so there is nothing to report. CONFIG SET latency-monitor-threshold <milliseconds> turns it on.\n")
 	}
 	events := c.Server.Latency.All()
 	if len(events) == 0 {
@@ -69,9 +69,9 @@ func (a *Admin) latencyDoctor(c *dispatch.Caller, _ [][]byte) any {
 		fmt.Fprintf(&out, "%d. %s was slow %d times: %d ms ± %d ms, about every %.2f s. The slowest ever took %d ms.\n",
 			i+1, name, len(e.Samples), s.mean, s.deviation, s.period, e.Worst)
 	}
-	out.WriteString("\nWhere to look on:\n" +
+	out.WriteString("\nWhere to look next:\n" +
 		"- SLOWLOG GET: which commands they were, and whose.\n" +
-		"- DEXPLAIN key: whether an owner of a slow command's key is down or late; then its requests wait for another one.\n" +
+		"- DEXPLAIN key: whether a replica of a slow command's key is down or late; then its requests wait for another one.\n" +
 		"- INFO dynaring: whether background work or a slow disk takes the node's time (dynaring_background_share).\n" +
 		"- Commands on all keys (KEYS, FLUSHALL) and on many keys take as long as there are keys.\n")
 	return proto.Text(out.String())

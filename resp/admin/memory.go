@@ -116,11 +116,11 @@ func (a *Admin) memoryDoctor(*dispatch.Caller, [][]byte) any {
 	m := a.memory.read()
 	switch {
 	case m.used < small:
-		return proto.Text("This node uses very little memory: there is nothing to find fault with.\n")
+		return proto.Text("This node uses very little memory: no issues were found.\n")
 	case ratio(m.resident, m.used) > wasteful:
 		return proto.Text("The process keeps more than twice as much memory as it uses. It gives the rest back by itself when the system needs it; MEMORY PURGE gives it back now, a lower GOGC keeps less.\n")
 	default:
-		return proto.Text("There is nothing to find fault with. Most of the memory is the caches': --cache bounds them.\n")
+		return proto.Text("No memory issues were found. Most of the memory is used by the caches, which --cache limits.\n")
 	}
 }
 

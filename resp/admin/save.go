@@ -30,7 +30,7 @@ const (
 	errNoDumpFile = fault("ERR this node has no file to save to: start it with --save-to FILE, or run dynaring backup. " +
 		"Acknowledged writes are in the data directory without a save")
 	errNoDestination = fault("ERR BGSAVE has nowhere to write: start the node with --save-to FILE or --backup-to FOLDER, or run dynaring backup")
-	errStaleDump     = fault("ERR BGSAVE would not renew the RDB file that Redis has left, and a job that copies it would save old data: " +
+	errStaleDump     = fault("ERR BGSAVE would not update the RDB file that Redis has left, and a job that copies it would save old data: " +
 		"move that file away, or start the node with --save-to")
 	errNoAOF = fault("ERR there is no append-only file to rewrite or copy: the data directory is compacted continuously, and dynaring backup makes a copy")
 )

@@ -383,7 +383,7 @@ func (a *Admin) Commands() []dispatch.Command {
 		{
 			Spec: spec.Spec{
 				Name: "dcluster|init", Group: "cluster", Since: spec.Own, Arity: 2, Flags: "admin loading stale",
-				Summary: "Found a cluster of the --join nodes, unless there is one", Cost: spec.AllNodes,
+				Summary: "Create a cluster of the --join nodes, unless there is one", Cost: spec.AllNodes,
 			},
 			Run: askNode(a.opts.Node.Init),
 		},

@@ -141,7 +141,7 @@ func (d *Dump) IsStale() bool { return d.stale.Load() != nil }
 // Problem returns why the last save has not renewed a file, or "".
 func (d *Dump) Problem() string {
 	if failure := d.failure.Load(); failure != nil {
-		return *failure + ". Mend that, and send BGSAVE to that node"
+		return *failure + ". Fix that, and send BGSAVE to that node"
 	}
 	if left := d.stale.Load(); left != nil {
 		file := d.opts.Settings.RedisDump

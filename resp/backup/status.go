@@ -89,7 +89,7 @@ func (s Status) caveat() string {
 func (s Status) Problems() (problems []string) {
 	for _, m := range s.Members {
 		if m.DumpProblem != "" {
-			problems = append(problems, fmt.Sprintf("SAVE or BGSAVE at %s has not renewed the dump file: %s", m.Name, m.DumpProblem))
+			problems = append(problems, fmt.Sprintf("SAVE or BGSAVE at %s has not updated the dump file: %s", m.Name, m.DumpProblem))
 		}
 	}
 	if !s.HasDestination() {
@@ -126,7 +126,7 @@ func (s Status) reviewProblems() (problems []string) {
 			"Send BGSAVE for another; or check it with %s, and %s", b.Node, b.Unverified, verifyCommand(b), acceptCommand))
 	}
 	if b.Unpruned != "" && !b.Denied {
-		problems = append(problems, fmt.Sprintf("%s could not prune old backups: %s. Mend that, and %s", b.Node, b.Unpruned, acceptCommand))
+		problems = append(problems, fmt.Sprintf("%s could not prune old backups: %s. Fix that, and %s", b.Node, b.Unpruned, acceptCommand))
 	}
 	return problems
 }

@@ -39,8 +39,8 @@ const (
 	maxResent = 20
 
 	errMigrateKeys    = command.Fault("ERR When using MIGRATE KEYS option, the key argument must be set to the empty string")
-	errMigrateChanges = command.Fault("ERR others change a key again and again while it is under way: it is still here, and the target instance has an older value")
-	errMigrateGone    = command.Fault("ERR a key was deleted here while it was under way: the target instance still has it")
+	errMigrateChanges = command.Fault("ERR other clients keep changing a key while it is being migrated: it is still here, and the target instance has an older value")
+	errMigrateGone    = command.Fault("ERR a key was deleted here while it was being migrated: the target instance still has it")
 	errMigrateWithin  = command.Fault("ERR the target is a node of this cluster, which has the keys already: nothing was done")
 	errMigrateScripts = command.Fault("ERR in a script MIGRATE needs REPLACE, as a script may run several times: nothing was done")
 )

@@ -36,7 +36,7 @@ const (
 	errConnecting = command.Fault("IOERR error or timeout connecting to the client")
 	errWriting    = command.Fault("IOERR error or timeout writing to target instance")
 	errReading    = command.Fault("IOERR error or timeout reading to target instance")
-	errTLSFiles   = command.Fault("ERR tls-cluster is set, but the files of the certificates are of no use: see the log of this node")
+	errTLSFiles   = command.Fault("ERR tls-cluster is set, but the certificate files cannot be used: see the log of this node")
 )
 
 // connect connects to another server.

@@ -31,7 +31,7 @@ const (
 )
 
 // errTimeout answers a script that has run for longer than maxScript.
-var errTimeout = command.Fault(fmt.Sprintf("ERR the script has run for more than %v, and was ended: nothing that it did is kept", maxScript))
+var errTimeout = command.Fault(fmt.Sprintf("ERR the script has run for more than %v, and was aborted: its writes are discarded", maxScript))
 
 // running is the scripts and functions of a client's batch, from the first of them to the end of the batch. A script that
 // shares a transaction runs again if that is given up, and a kill must not fall between the two runs. The scripts of other

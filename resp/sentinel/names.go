@@ -58,7 +58,7 @@ func (s *Server) noteName(ctx context.Context, v *View, name string) {
 		}
 		s.opts.Tell(ctx, others) // who misses it hears it with a later heartbeat
 	case !slices.Contains(s.opts.Names, name) && !s.nameDropped.Swap(true):
-		s.opts.Logger.Warn("a master name gets no events, because it is too long, has blanks or is one too many: put the clients' names into --sentinel-name")
+		s.opts.Logger.Warn("a master name gets no events, because it is too long, has spaces, or exceeds the limit on names: put the clients' names into --sentinel-name")
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 
 const (
 	errNoMaster = command.Fault("NOQUORUM this Sentinel knows no ready node: ask another one. `dynaring cluster status` says what is wrong")
-	errReadOnly = command.Fault("ERR this Sentinel takes no orders: every ready node is a master. To move a node's clients, stop the node")
+	errReadOnly = command.Fault("ERR this Sentinel is read-only: every ready node is a master. To move a node's clients, stop the node")
 )
 
 var help = []proto.Simple{

@@ -73,7 +73,7 @@ const (
 func New(c *Client, opts *output.Options, log *slog.Logger) *Session {
 	c.Gone = make(chan struct{})
 	c.Out = output.New(opts, func(waiting int, limit string) {
-		log.Warn("a client that reads too slowly was cut off", "id", c.ID, "addr", c.Addr, "waiting", waiting, "limit", limit)
+		log.Warn("a client that reads too slowly was disconnected", "id", c.ID, "addr", c.Addr, "waiting", waiting, "limit", limit)
 		opts.Counters.CutOff.Add(1)
 		c.Kill()
 	})

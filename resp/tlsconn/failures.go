@@ -26,9 +26,9 @@ const plainTextReply = "-ERR this port needs TLS: connect with rediss://, or red
 const (
 	plainTextOnTLS = "a client sent plain text to a TLS port: turn on TLS in the client (rediss://, redis-cli --tls)"
 	tlsOnPlainText = "a client began a TLS handshake on a plain port: send it to the port of --tls-addr, or turn off TLS in the client"
-	noCertificate  = "a TLS client showed no certificate that the authority of --tls-ca-cert-file has signed: give it one, or set --tls-auth-clients no"
-	badCertificate = "a TLS client's certificate was refused: it has to be valid, for clientAuth, and signed by an authority of --tls-ca-cert-file"
-	clientGaveUp   = "a TLS client ended the handshake: it has to trust the authority of --tls-cert-file, and connect to a name in that certificate"
+	noCertificate  = "a TLS client showed no certificate that a CA in --tls-ca-cert-file has signed: give it one, or set --tls-auth-clients no"
+	badCertificate = "a TLS client's certificate was refused: it has to be valid, for clientAuth, and signed by a CA in --tls-ca-cert-file"
+	clientGaveUp   = "a TLS client ended the handshake: it has to trust the CA of --tls-cert-file, and connect to a name in that certificate"
 	otherFailure   = "a client's TLS handshake failed"
 )
 

@@ -89,7 +89,7 @@ func (loop *stateLoop) checkChange(c *Change, e *ring.Event) error {
 		return refuse("%s is leaving already", c.Name)
 	}
 	if m.Successor != "" && c.Kind == ring.Leave {
-		return refuse("%s is to take the place of %s: start it, or take that back first, with replace %s --cancel", m.Successor, c.Name, c.Name)
+		return refuse("%s is to take the place of %s: start it, or cancel that first, with replace %s --cancel", m.Successor, c.Name, c.Name)
 	}
 	switch c.Kind {
 	case ring.Leave:
@@ -148,7 +148,7 @@ func (loop *stateLoop) checkEnoughStay(c *Change, v *View) error {
 	case left == 0:
 		return refuse("%s is the last member: to give the cluster up, stop it", c.Name)
 	case left < n && !c.Force:
-		return refuse("without %s there are %d members, and the cluster keeps %d copies of everything: let another node join first, or say --force", c.Name, left, n)
+		return refuse("without %s there are %d members, and the cluster keeps %d copies of every key: add a node first, or use --force", c.Name, left, n)
 	}
 	return nil
 }
@@ -163,7 +163,7 @@ func (loop *stateLoop) checkReceiversUp(c *Change, e *ring.Event, v *View) error
 	for _, m := range downMembers(v, c.Name) {
 		down = append(down, m.Name)
 	}
-	return refuse("%s would have to wait for %s, down now: without them fewer than %d members are left to take over what it owns. Start them again first, or let another node join; with --force it waits",
+	return refuse("%s would have to wait for %s, down now: without them fewer than %d members are left to take over its slots. Start them again first, or add a node; with --force it waits",
 		c.Name, strings.Join(down, ", "), n)
 }
 
@@ -172,17 +172,17 @@ func (loop *stateLoop) checkRemove(c *Change, v *View, m ring.Member) error {
 		return refuse("%s cannot remove itself: use leave", c.Name)
 	}
 	if v.Alive[c.Name] {
-		return refuse("%s is alive, or was a few seconds ago: use leave, which loses nothing; if it has just died, say this again in ten seconds", c.Name)
+		return refuse("%s is alive, or was a few seconds ago: use leave, which loses nothing; if it has just died, try again in ten seconds", c.Name)
 	}
 	if slots := v.Ring.SlotsOnlyOn(c.Name, c.W); slots > 0 && !c.Force {
 		// Waiting does not help here: the others cannot go on without this member.
-		return refuse("%s may have the only copies of acknowledged writes, in %d slots: start it again, and they are safe. If its disk is lost, so are they: say it once more with --force, which gives them up, and the others go on without", c.Name, slots)
+		return refuse("%s may have the only copies of acknowledged writes, in %d slots: start it again, and they are safe. If its disk is lost, so are they: repeat the command with --force, which gives them up", c.Name, slots)
 	}
 	if m.Leaving {
 		return nil
 	}
 	if others := downMembers(v, c.Name); len(others) > 0 && !c.Force && v.Ring.Staying()-1 <= v.Ring.Config().N {
-		return refuse("%s is down as well, and nobody is left to stand in for it: keys that both own could not be read until it is back. Start one of the two first; or, if both are gone for good, say --force for one after the other", others[0].Name)
+		return refuse("%s is down as well, and no node is left to replace it: keys that both store could not be read until it is back. Start one of the two first; or, if both are gone for good, use --force for one after the other", others[0].Name)
 	}
 	return loop.checkEnoughStay(c, v)
 }
@@ -194,7 +194,7 @@ func (loop *stateLoop) checkReplace(c *Change, e *ring.Event, m ring.Member) err
 		return refuse("the name of the new node must have 1 to %d bytes", ring.MaxName)
 	case c.To == c.Name && m.Successor != "": // an earlier replace is cancelled
 	case c.To == c.Name:
-		return refuse("nobody is to take the place of %s. If its disk is lost, it takes that again by itself: start it with an empty --data-dir and --join", c.Name)
+		return refuse("no replacement of %s is pending. If its disk is lost, it needs none: start it with an empty --data-dir and --join", c.Name)
 	case member:
 		return refuse("%s is a member already: name a node that is new, and start it then; or have %s leave", c.To, c.Name)
 	default:

@@ -30,14 +30,14 @@ func TestChangesThatAreRefused(t *testing.T) {
 		refused("keeps 3 copies", Change{Kind: ring.Leave, Name: "n2"})
 		refused("is alive", Change{Kind: ring.Remove, Name: "n2"})
 		refused("cannot remove itself", Change{Kind: ring.Remove, Name: "n1"})
-		refused("by itself", Change{Kind: ring.Replace, Name: "n2", To: "n2"})
+		refused("no replacement of n2 is pending", Change{Kind: ring.Replace, Name: "n2", To: "n2"})
 		refused("n3 is a member already", Change{Kind: ring.Replace, Name: "n2", To: "n3"})
 		for _, to := range []string{"n9", "n2"} { // a replacement is planned, then cancelled
 			if err := n1.Change(Change{Kind: ring.Replace, Name: "n2", To: to}); err != nil {
 				t.Errorf("replace n2 by %s: %v", to, err)
 			}
 		}
-		refused("by itself", Change{Kind: ring.Replace, Name: "n2", To: "n2"})
+		refused("no replacement of n2 is pending", Change{Kind: ring.Replace, Name: "n2", To: "n2"})
 		refused("already", Change{Kind: ring.Set, Name: "n2", Weight: 1})
 		if err := n1.Change(Change{Kind: ring.Leave, Name: "n2", Force: true}); err != nil {
 			t.Error(err)

@@ -188,7 +188,7 @@ func (loop *stateLoop) loadVoter() error {
 		return err
 	}
 	if loop.voter, err = decodeVoter(b); err != nil {
-		return fmt.Errorf("the votes on founding the cluster in the data directory are damaged: %w", err)
+		return fmt.Errorf("the votes on creating the cluster in the data directory are damaged: %w", err)
 	}
 	return nil
 }
@@ -295,7 +295,7 @@ func (loop *stateLoop) joinOffered() error {
 	}
 	loop.g.opts.warnIgnoredFlags(r, loop.g.self.Name, loop.g.log)
 	if wasMember && !isFirst {
-		loop.g.log.Warn("this node was a member before, and its data directory no longer has its data: its keys have one copy less until it has " +
+		loop.g.log.Warn("this node was a member before, and its data directory no longer has its data: its keys have one replica fewer until it has " +
 			"fetched them from the other nodes. If you did not expect that, check --data-dir and whether its disk is mounted")
 	}
 	return loop.publishSelf()

@@ -75,10 +75,10 @@ const WasRemoved = " was removed from the cluster"
 
 func (e *RemovedError) Error() string {
 	if e.Left() {
-		return fmt.Sprintf("%s"+HasLeft+", at %s: its data directory is of no use any more; to join again, as a new node, start it with an empty --data-dir",
+		return fmt.Sprintf("%s"+HasLeft+", at %s: its data directory can no longer be used; to join again, as a new node, start it with an empty --data-dir",
 			e.Name, e.At.UTC().Format(time.RFC3339))
 	}
-	return fmt.Sprintf("%s"+WasRemoved+", at %s by way of %s: the others have taken over what it owned; to join again, as a new node, start it with an empty --data-dir",
+	return fmt.Sprintf("%s"+WasRemoved+", at %s by way of %s: the other nodes have taken over its slots; to join again, as a new node, start it with an empty --data-dir",
 		e.Name, e.At.UTC().Format(time.RFC3339), e.By)
 }
 
@@ -127,7 +127,7 @@ type ForeignError struct {
 
 func (e *ForeignError) Error() string {
 	if e.HasOurName {
-		return fmt.Sprintf("the cluster %016x (%s) has a member of this node's name. So this node has lost its disk, and, as it was started without --join, has founded a cluster of its own (%016x). "+
+		return fmt.Sprintf("the cluster %016x (%s) has a member of this node's name. So this node has lost its disk, and, as it was started without --join, has created a cluster of its own (%016x). "+
 			"To take its place again, start it with --join %s and a new --data-dir; what was written to it since stays in the old one",
 			e.Cluster, strings.Join(e.Nodes, ", "), e.Ours, strings.Join(e.addrs, ","))
 	}
@@ -148,7 +148,7 @@ type NoMajorityError struct {
 }
 
 func (e *NoMajorityError) Error() string {
-	text := fmt.Sprintf("no cluster was founded: %d of the %d nodes in --join agreed, it takes %d", e.Agreed, e.Of, e.Enough)
+	text := fmt.Sprintf("no cluster was created: %d of the %d nodes in --join agreed, it takes %d", e.Agreed, e.Of, e.Enough)
 	if len(e.Silent) > 0 {
 		text += ". Start the others first, or correct --join: " + strings.Join(e.Silent, ", ")
 	}
@@ -183,7 +183,7 @@ type SettingsConflictError struct {
 }
 
 func (e *SettingsConflictError) Error() string {
-	return fmt.Sprintf("no cluster was founded: it would have %s, and other settings were given to %s. They never change, so start all nodes with the same",
+	return fmt.Sprintf("no cluster was created: it would have %s, and other settings were given to %s. They never change, so start all nodes with the same",
 		e.Wanted, strings.Join(e.Nodes, ", "))
 }
 
@@ -192,5 +192,5 @@ func (e *SettingsConflictError) Error() string {
 type UnfinishedInitError struct{ With string } // its settings
 
 func (e *UnfinishedInitError) Error() string {
-	return fmt.Sprintf("no cluster was founded: an earlier init has begun one with %s. Start all nodes with these settings and say init again; or, if none of them has any data, start all with empty data directories", e.With)
+	return fmt.Sprintf("no cluster was created: an earlier init has begun one with %s. Start all nodes with these settings and run init again; or, if none of them has any data, start all with empty data directories", e.With)
 }

@@ -24,7 +24,7 @@ import (
 // that they had accepted. While one of them keeps its disk, no second cluster can be chosen.
 
 // errNotFirst: all first nodes answer, and this node is not one of them.
-var errNotFirst = errors.New("all first nodes answer, and are about to found it")
+var errNotFirst = errors.New("all first nodes answer, and are about to create it")
 
 // firstNodes returns the answers of the named nodes, in the order of names, which is sorted. It
 // fails with a *FirstNodesError unless each name has answered from exactly one actor, no node was

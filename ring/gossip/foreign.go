@@ -93,7 +93,7 @@ func (g *Gossip) ForeignClusters() []ForeignCluster {
 func (o ForeignCluster) Describe(v *View) string {
 	return fmt.Sprintf("two clusters have met: %016x (%s), which this node belongs to, and %016x (%s). "+
 		"They never mix, and what is written to one is not in the other. One of them looks for its nodes at addresses of the other. "+
-		"If you want both, start the nodes of both again, one after the other, each with a --join that lists its own cluster's present addresses. "+
-		"If one was founded by mistake, see \"Two clusters have met\" in docs/operate/troubleshooting.md",
+		"If you want both, start the nodes of both again, one after the other, each with a --join that lists its own cluster's current addresses. "+
+		"If one was created by mistake, see \"Two clusters have met\" in docs/operate/troubleshooting.md",
 		v.History.Cluster(), strings.Join(v.Ring.Names(), ", "), o.Cluster, strings.Join(o.Nodes, ", "))
 }

@@ -30,7 +30,7 @@ const (
 )
 
 // errContested: another node tries to found the cluster at this moment.
-var errContested = errors.New("another node is founding the cluster at this moment: ask again")
+var errContested = errors.New("another node is creating the cluster at this moment: ask again")
 
 // founder runs the Paxos of founding a cluster. It answers other nodes as an acceptor, and
 // becomes the proposer when an operator calls Init, or by itself if it is one of the first nodes.
@@ -254,11 +254,11 @@ func (f *founder) runBallot(ctx context.Context, above *paxos.Ballot) error {
 		}
 	}
 	if len(p.silent) > 0 {
-		f.g.log.Warn("founding the cluster without nodes that do not answer: if one of them has data, it is in another cluster",
+		f.g.log.Warn("creating the cluster without nodes that do not answer: if one of them has data, it is in another cluster",
 			"silent", strings.Join(p.unreachable(), ", "))
 	}
 	if len(f.g.opts.FirstNodes) > 1 {
-		f.g.log.Info("all first nodes agree: founding the cluster", "nodes", strings.Join(f.g.opts.FirstNodes, ","))
+		f.g.log.Info("all first nodes agree: creating the cluster", "nodes", strings.Join(f.g.opts.FirstNodes, ","))
 	}
 	return f.g.onLoop(func(loop *stateLoop) error { return loop.foundWith(q.event) })
 }
@@ -298,7 +298,7 @@ func (f *founder) refusalError(p *poll, own, above paxos.Ballot) error {
 	e := &NoMajorityError{Of: len(p.addrs), Silent: p.unreachable()}
 	for _, addr := range p.addrs {
 		if a := p.answers[addr]; len(a.firstNodes) > 0 {
-			e.Silent = append(e.Silent, fmt.Sprintf("%s (only the nodes of its %s may found the cluster)", addr, firstNodesFlag(a.firstNodes)))
+			e.Silent = append(e.Silent, fmt.Sprintf("%s (only the nodes of its %s may create the cluster)", addr, firstNodesFlag(a.firstNodes)))
 		}
 	}
 	e.Agreed, e.Enough = p.granted()
@@ -456,7 +456,7 @@ func (loop *stateLoop) voteAsAcceptor(q *vote) (vote, error) {
 
 func (loop *stateLoop) persistVoter(v voter) error {
 	if err := loop.g.opts.Store.PutMeta(voterKey, v.append(nil)); err != nil {
-		return fmt.Errorf("store a vote on founding the cluster: %w", err)
+		return fmt.Errorf("store a vote on creating the cluster: %w", err)
 	}
 	loop.voter = v
 	return nil
@@ -492,7 +492,7 @@ func (g *Gossip) HasFounded() bool { return g.founded.Load() }
 
 var (
 	// errNoReply: the request was delivered, and not answered.
-	errNoReply = errors.New("it took the question and did not answer: is its --cluster-secret the same, and its version?")
+	errNoReply = errors.New("it accepted the connection and did not answer: is its --cluster-secret the same, and its version?")
 	// errNoRoute: the connection was neither accepted nor refused.
 	errNoRoute = errors.New("no connection in time: is the address right, and does a firewall let gossip through?")
 	// errRefused: nothing listens at the address.

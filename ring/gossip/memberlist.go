@@ -65,7 +65,7 @@ func (g *Gossip) listen(ctx context.Context) (*transport.Transport, *memberlist.
 	advertise, advertised := bind, 0
 	if h, p, ok := splitAddr(g.self.GossipAddr); ok {
 		if advertise, err = resolve(ctx, h); err != nil {
-			return nil, nil, fmt.Errorf("the advertised gossip address %s is of no use: %w", g.self.GossipAddr, err)
+			return nil, nil, fmt.Errorf("the advertised gossip address %s cannot be used: %w", g.self.GossipAddr, err)
 		}
 		advertised = int(p)
 	}

@@ -29,7 +29,7 @@ const (
 const startRounds = 8
 
 // howToFound ends the message of a new node that knows of no cluster yet.
-const howToFound = " If there is no cluster yet, found it, once, on any one node: dynaring cluster init -a "
+const howToFound = " If there is no cluster yet, create it, once, on any one node: dynaring cluster init -a "
 
 // errNoAnswer: no member of any cluster has answered yet.
 var errNoAnswer = errors.New("no member has answered")
@@ -279,7 +279,7 @@ func (s *seedFinder) describe(states []seedResult, err error) string {
 	target := cmp.Or(self.Addr, self.TLSAddr+" --tls")
 	if len(s.g.listed) == 0 && len(s.g.opts.FirstNodes) == 0 && !s.g.opts.Rejoins {
 		return fmt.Sprintf("%s is new, and was started without --join. To take it into a cluster, or back into the one whose disk it has lost, "+
-			"start it with --join and the addresses of the others. To found a cluster with it: dynaring cluster init -a %s", self.Name, target)
+			"start it with --join and the addresses of the others. To create a cluster with it: dynaring cluster init -a %s", self.Name, target)
 	}
 	var seen []string
 	for _, state := range states {

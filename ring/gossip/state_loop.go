@@ -227,7 +227,7 @@ func (loop *stateLoop) commit(h *ring.History) error {
 func (loop *stateLoop) logLostDisks(next *ring.Ring) {
 	for _, was := range loop.ring.Members() {
 		if now, ok := next.Member(was.Name); ok && now.Actor != was.Actor && was.Name != loop.g.self.Name {
-			loop.g.log.Warn("a member is back without its data: its keys have one copy less until it has fetched them from the other nodes", "name", was.Name)
+			loop.g.log.Warn("a member is back without its data: its keys have one replica fewer until it has fetched them from the other nodes", "name", was.Name)
 		}
 	}
 }

@@ -68,7 +68,7 @@ func DescribeFlaw(c *x509.Certificate, err error) string {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		which := ""
 		if invalid.Cert != nil && !invalid.Cert.Equal(c) {
-			c, which = invalid.Cert, "comes from an authority ("+invalid.Cert.Subject.String()+") that "
+			c, which = invalid.Cert, "comes from a CA ("+invalid.Cert.Subject.String()+") that "
 		}
 		if time.Now().Before(c.NotBefore) {
 			return fmt.Sprintf("%sis not valid before %s: is a clock wrong?", which, formatMinute(c.NotBefore))
@@ -77,7 +77,7 @@ func DescribeFlaw(c *x509.Certificate, err error) string {
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
 		return "is not for both servers and clients, and a node is both: make a new one with extendedKeyUsage=serverAuth,clientAuth"
 	case errors.As(err, &stranger):
-		return fmt.Sprintf("was signed by %q, which --tls-ca does not hold, or only with another key: give all nodes the same --tls-ca, with the authorities of all their certificates", c.Issuer)
+		return fmt.Sprintf("was signed by %q, which --tls-ca does not hold, or only with another key: give all nodes the same --tls-ca, with the CAs of all their certificates", c.Issuer)
 	}
 	return "is not accepted: " + strings.TrimPrefix(err.Error(), "x509: ")
 }

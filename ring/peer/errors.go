@@ -17,7 +17,7 @@ var (
 	ErrTooLarge = errors.New("the message is larger than the limit between nodes of 516 MiB")
 	// ErrLate: the deadline passed before the request was queued. This process may have been
 	// paused.
-	ErrLate = errors.New("the time for the request was over before it was sent")
+	ErrLate = errors.New("the request timed out before it was sent")
 	// ErrLost: the connection, or the reply, was lost after the request had
 	// been handed over.
 	ErrLost = errors.New("connection to peer lost before its reply came")

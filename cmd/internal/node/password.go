@@ -19,7 +19,7 @@ func (n *Node) checkAdmitted(ctx context.Context, member gossip.Meta) error {
 	o := n.peerOptions(peer.Identity{Cluster: member.Cluster, Name: n.cfg.Name, Actor: n.store.Actor().ID, Start: uint64(n.fence.Start())})
 	if o.Keys = n.userFile.PeerKeys; peer.RefusesKeys(ctx, o, member.Name, member.PeerAddr) {
 		return fmt.Errorf("%s does not admit this node: its cluster has a password and no --cluster-secret, "+
-			"so start this node with the present password as its --requirepass", member.Name)
+			"so start this node with the current password as its --requirepass", member.Name)
 	}
 	return nil
 }

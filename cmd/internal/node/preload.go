@@ -119,7 +119,7 @@ func (n *Node) preload(ctx context.Context) error {
 func (n *Node) awaitFounder(ctx context.Context, f identity.Founding) {
 	name, needsAnswer := f.Founder.Name, f.Includes(n.store.Actor().ID)
 	defer time.AfterFunc(time.Second, func() {
-		n.log.Info("clients get LOADING until the cluster's founder answers that it has loaded its data", "founder", name)
+		n.log.Info("clients get LOADING until the node that created the cluster has loaded its data", "founder", name)
 	}).Stop()
 	for slices.Contains(n.mesh.Others(n.mesh.View().Ring), name) {
 		if n.mesh.View().Alive[name] {

@@ -51,7 +51,7 @@ func (n *Node) noteTransitions() {
 // setRescuePassword applies --rescue-password, and ends the connections of an earlier one.
 func (n *Node) setRescuePassword(password string) error {
 	if password != "" {
-		n.log.Warn("--rescue-password is set, so the user rescue may do everything at this node: remove it once you are back in")
+		n.log.Warn("--rescue-password is set, so the user rescue has all permissions at this node: remove it once you are back in")
 	}
 	n.ToDo().Set(report.RescuePassword, password != "")
 	defer n.resp.UsersChanged()

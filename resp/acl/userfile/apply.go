@@ -35,7 +35,7 @@ type warning struct {
 }
 
 // ErrRefused ends Run: a node must not serve on as if an edited file were in force.
-var ErrRefused = errors.New("the file of users has changed, and is not applied")
+var ErrRefused = errors.New("the ACL file has changed, and is not applied")
 
 // Run seeds the cluster's users, applies a changed file or requirepass, and keeps the node's records
 // current, until ctx ends. It fails only with [ErrRefused].
@@ -52,7 +52,7 @@ func (l *Loader) Run(ctx context.Context) error {
 			return err
 		case err != nil && ctx.Err() == nil && err.Error() != p.failure:
 			p.failure = err.Error()
-			l.log.Warn("cannot compare requirepass and the file of users with the cluster's users yet", "err", err)
+			l.log.Warn("cannot compare requirepass and the ACL file with the cluster's users yet", "err", err)
 		}
 		var retry <-chan time.Time
 		if file, _ := l.state(); err != nil || file.digest != "" && !p.recorded && l.table.Changed() { // the latter waits until the table is current
@@ -258,7 +258,7 @@ func (l *Loader) warnOfDifferences(s situation, problem Problem, p *progress) {
 func (l *Loader) warnOfRevocation(s situation, p *progress) {
 	revokes := s.fileRevokesRequirePass()
 	if revokes && !p.revokesRequirePass {
-		l.log.Warn("requirepass is valid only until the file of users is next applied, because that does not list it for the user default: "+
+		l.log.Warn("requirepass is valid only until the ACL file is next applied, because that does not list it for the user default: "+
 			"add it there, or move its clients", "file", s.file.source.name())
 	}
 	p.revokesRequirePass = revokes

@@ -223,7 +223,7 @@ func (l *Loader) Save() error {
 	ctx := context.Background()
 	return l.exclusively(ctx, func() error {
 		if _, state := l.table.Users(); !state.Learnt() {
-			return errors.New("this node has not learnt the cluster's users yet")
+			return errors.New("this node has not received the cluster's users yet")
 		}
 		if err := l.reconcilePassword(ctx); err != nil {
 			return err

@@ -156,11 +156,11 @@ func (l *Loader) settlePassword(before, after situation) {
 	l.wake()
 	switch {
 	case flag.record.Ignored && after.isOverruled():
-		l.log.Warn("requirepass is not applied, because the file of users gives the user default other passwords, and wins as in Redis: " +
+		l.log.Warn("requirepass is not applied, because the ACL file gives the user default other passwords, and wins as in Redis: " +
 			"remove requirepass, or add it to that user in the file")
 	case flag.record.Ignored:
-		l.log.Warn("requirepass is not applied, because it may be older than the cluster's password, which holds at this node too: " +
-			"give the node the present password. If you are locked out, set --rescue-password")
+		l.log.Warn("requirepass is not applied, because it may be older than the cluster's password, which applies at this node too: " +
+			"give the node the current password. If you are locked out, set --rescue-password")
 	case flag.password == "" && before.requirePass.record.Last != "" && !after.users.Default().NoPassword():
 		l.log.Warn(`requirepass has been removed, and the cluster keeps its password: to let everybody in, send CONFIG SET requirepass ""`)
 	}

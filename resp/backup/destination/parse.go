@@ -13,8 +13,8 @@ import (
 
 // These errors do not quote the target: a URL may hold a secret.
 var (
-	errEmpty  = errors.New("the place of the backup is empty: name a file, a folder or s3://BUCKET/PREFIX")
-	errScheme = errors.New("the place of a backup is a file, a folder or s3://BUCKET/PREFIX, and no other URL: " +
+	errEmpty  = errors.New("the backup's location is empty: name a file, a folder or s3://BUCKET/PREFIX")
+	errScheme = errors.New("a backup's location is a file, a folder or s3://BUCKET/PREFIX, and no other URL: " +
 		"an S3 server's address goes in --s3-endpoint")
 )
 

@@ -99,7 +99,7 @@ func (b *bucket) explain(name string, err error) error {
 		return refusal{place + ": " + replyAdvice(reply), reply.Code}
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return fmt.Errorf("%s: %w: name its authority's certificate in AWS_CA_BUNDLE", place, errors.Unwrap(err))
+		return fmt.Errorf("%s: %w: name its CA certificate in AWS_CA_BUNDLE", place, errors.Unwrap(err))
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		return fmt.Errorf("%s: the server does not speak TLS: write its endpoint with http://", place)

@@ -47,7 +47,7 @@ func (g *merger) exportKey(ctx context.Context, position []byte, copies []keyCop
 		}
 		absent := g.absentFrom(slot, unreadable)
 		if !g.lacks(slot) && (len(copies) == 0 || !g.snapshot.HasQuorum(slot, absent)) {
-			return command.Fault(fmt.Sprintf("ERR the key %.128q in database %d (slot %d) is damaged on %s, and too few other owners have it: "+
+			return command.Fault(fmt.Sprintf("ERR the key %.128q in database %d (slot %d) is damaged on %s, and too few other replicas have it: "+
 				"try again when all members are up, or overwrite or delete the key", name, db, slot, damaged.member.name))
 		}
 		for _, name := range absent {

@@ -105,7 +105,7 @@ const reasonLost = "it could not be reached during the backup"
 
 // noteLoss gives up on a member. The caller has to check the quorums.
 func (p *plan) noteLoss(e *lostError) {
-	p.log.Warn("a backup goes on without a member, if the other owners suffice", "member", e.member.name, "err", e.cause)
+	p.log.Warn("a backup goes on without a member, if the other replicas suffice", "member", e.member.name, "err", e.cause)
 	m := e.member
 	if m.lost = true; m.inventory == nil || len(m.hintOwners) > 0 {
 		p.noteMissing(m.name, reasonLost)

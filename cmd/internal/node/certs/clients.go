@@ -135,7 +135,7 @@ func (f ClientFiles) parse(c contents) (*loaded, error) {
 	if t.tls.ClientAuth != tls.NoClientCert {
 		if len(authorities) == 0 {
 			return nil, errors.New("clients are asked for certificates, which is the default as in Redis: " +
-				"name their authority with --tls-ca-cert-file, or set --tls-auth-clients no")
+				"name their CA with --tls-ca-cert-file, or set --tls-auth-clients no")
 		}
 		t.authorities, t.tls.ClientCAs = authorities, newPool(authorities)
 		t.doubts = append(t.doubts, doubtsAboutAuthorities(authorities)...)
@@ -215,7 +215,7 @@ func (f ClientFiles) doubtsAbout(chain []*x509.Certificate) (doubts []string) {
 	}
 	for i, signer := range chain[1:] {
 		if !slices.Equal(chain[i].RawIssuer, signer.RawSubject) {
-			doubts = append(doubts, fmt.Sprintf("the chain in %s is out of order, which some clients refuse: behind %q put its authority %q, not %q",
+			doubts = append(doubts, fmt.Sprintf("the chain in %s is out of order, which some clients refuse: after %q put its issuer %q, not %q",
 				cert, chain[i].Subject, chain[i].Issuer, signer.Subject))
 			break
 		}
@@ -231,7 +231,7 @@ func doubtsAboutAuthorities(all []*x509.Certificate) []string {
 	if slices.ContainsFunc(all, func(ca *x509.Certificate) bool { return time.Now().Before(ca.NotAfter) }) {
 		return nil
 	}
-	return []string{"every authority of --tls-ca-cert-file and --tls-ca-cert-dir has expired, so all certificates of clients are refused"}
+	return []string{"every CA in --tls-ca-cert-file and --tls-ca-cert-dir has expired, so all certificates of clients are refused"}
 }
 
 // doubtsAboutSkipped warns of the first certificate in tls-ca-cert-file that cannot be parsed.

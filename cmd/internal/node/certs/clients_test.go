@@ -156,7 +156,7 @@ func TestMistakesInClientFiles(t *testing.T) {
 		"--tls-cert-file: open":             func(s *setup) { os.Remove(s.Server.Cert) },
 		"is not a regular file":             func(s *setup) { s.Server.Cert = filepath.Dir(s.CAFile) },
 		"set --tls-auth-clients no":         func(s *setup) { s.CAFile = "" },
-		"name their authority":              func(s *setup) { s.CAFile, s.AuthClients = "", "optional" },
+		"name their CA":                     func(s *setup) { s.CAFile, s.AuthClients = "", "optional" },
 		"--tls-ca-cert-dir":                 func(s *setup) { s.CAFile, s.CADir = "", t.TempDir() },
 		"no PEM certificate in its 0 bytes": func(s *setup) { write(s.CAFile) },
 		"node.crt holds no PEM certificate": func(s *setup) { write(s.Server.Cert, s.node.cert.Raw) },
@@ -366,7 +366,7 @@ func TestClientIsNoPeer(t *testing.T) {
 		if _, err := shakeHands(peers.TLSConfig(), s.client(issue(s.ca, "app", onlyForClients))); err == nil {
 			t.Error("a client's certificate passes as a node's")
 		}
-		if WarnOfSharedAuthority(clients, peers); !strings.Contains(log.take(), "use two authorities") {
+		if WarnOfSharedAuthority(clients, peers); !strings.Contains(log.take(), "use two CAs") {
 			t.Error("there is no warning of the shared authority")
 		}
 	})

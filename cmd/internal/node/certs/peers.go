@@ -97,8 +97,8 @@ func WarnOfSharedAuthority(clients, peers *Reloader) {
 			return ofClients.Equal(ofPeers) || ofClients.CheckSignatureFrom(ofPeers) == nil
 		}
 		if slices.ContainsFunc(peers.now.Load().authorities, trusted) {
-			clients.log.Warn("--tls-ca trusts an authority of clients' certificates, so only --cluster-secret tells a client from a node: "+
-				"use two authorities, or give clients certificates with extendedKeyUsage=clientAuth alone", "authority", ofClients.Subject)
+			clients.log.Warn("--tls-ca trusts a CA of clients' certificates, so only --cluster-secret tells a client from a node: "+
+				"use two CAs, or give clients certificates with extendedKeyUsage=clientAuth alone", "authority", ofClients.Subject)
 			return
 		}
 	}

@@ -168,7 +168,7 @@ func explainMismatch(chain []*x509.Certificate, keyText []byte, err error) error
 	}
 	for i, cert := range chain {
 		if _, err := tls.X509KeyPair(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}), keyText); err == nil {
-			return fmt.Errorf("the key is of certificate %d in the file: the node's own has to be the first, and each authority behind the certificate that it has signed", i+1)
+			return fmt.Errorf("the key is of certificate %d in the file: the node's own has to be the first, and each CA after the certificate that it has signed", i+1)
 		}
 	}
 	return errors.New("the key is of another certificate")

@@ -72,7 +72,7 @@ func parseVersions(text string) (all []uint16, err error) {
 	for word := range strings.FieldsSeq(text) {
 		v, ok := versions[strings.ToLower(word)]
 		if !ok {
-			return nil, fmt.Errorf("tls-protocols %q: use TLSv1, TLSv1.1, TLSv1.2 and TLSv1.3, separated by blanks", text)
+			return nil, fmt.Errorf("tls-protocols %q: use TLSv1, TLSv1.1, TLSv1.2 and TLSv1.3, separated by spaces", text)
 		}
 		all = append(all, v)
 	}

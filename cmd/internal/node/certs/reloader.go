@@ -78,7 +78,7 @@ func (t *loaded) warning(node string, now time.Time) string {
 		when = "has expired, so " + to.who + " refuse new connections"
 	}
 	if !t.ends.Equal(t.tls.Certificates[0].Leaf) {
-		return fmt.Sprintf("the authority %q, which signed %s, %s: docs/operate/tls.md says how to change to another one", t.ends.Subject, what, when)
+		return fmt.Sprintf("the CA %q, which signed %s, %s: docs/operate/tls.md says how to change to another one", t.ends.Subject, what, when)
 	}
 	return fmt.Sprintf("%s %s: put a new one into %s, and %s reloads it automatically", what, when, t.certFile, node)
 }

@@ -28,9 +28,9 @@ func (t *Table) followStrictLine(ctx context.Context) {
 	err := t.applyStrictLine(ctx)
 	refusal, isRefused := errors.AsType[command.Fault](err)
 	if isRefused && string(refusal) != t.strictLine.refusal {
-		t.opt.Logger.Warn("strict-prefixes of the file or flag has no effect until the cluster takes it", "err", err)
+		t.opt.Logger.Warn("strict-prefixes of the file or flag has no effect until the cluster accepts it", "err", err)
 	} else if err != nil {
-		t.opt.Logger.Debug("the cluster has not taken this node's strict-prefixes", "err", err)
+		t.opt.Logger.Debug("the cluster has not accepted this node's strict-prefixes", "err", err)
 	}
 	t.strictLine.refusal = string(refusal)
 	t.opt.OnStrictRefusal(isRefused)

@@ -191,10 +191,10 @@ func (t *Table) refresh() {
 	next, _ := all.Settings() // each layer has been checked
 	if t.inForce == nil || *next != *t.inForce {
 		if next.MaxData > 0 {
-			t.opt.Logger.Info("the cluster's bound on data is in force",
+			t.opt.Logger.Info("the cluster's max-data limit is in effect",
 				maxdata.MaxDataName, next.MaxData, maxdata.PolicyName, next.Policy.String(), maxdata.DatabasesName, next.Databases.String())
 		} else if t.inForce != nil && t.inForce.MaxData > 0 {
-			t.opt.Logger.Info("the cluster's bound on data is removed")
+			t.opt.Logger.Info("the cluster's max-data limit is removed")
 		}
 		t.inForce = next
 		t.opt.OnChange(next)
@@ -207,7 +207,7 @@ func (t *Table) dropOverruled(next maxdata.Parameters) {
 	maps.DeleteFunc(t.own, func(name, value string) bool {
 		overruled := overrules(t.cluster, next, name)
 		if overruled && next[name] != value {
-			t.opt.Logger.Info("the cluster's setting replaces the one that this node alone had", name, next[name])
+			t.opt.Logger.Info("the cluster's setting replaces this node's local value", name, next[name])
 		}
 		return overruled
 	})
@@ -259,7 +259,7 @@ func (t *Table) Set(ctx context.Context, changes maxdata.Parameters) error {
 	if _, ok := t.SetLocally(changes); !ok {
 		return explain(err)
 	}
-	t.opt.Logger.Info("CONFIG SET has changed a setting of the cluster on this node alone, until the cluster takes it", "because", err)
+	t.opt.Logger.Info("CONFIG SET has changed a setting of the cluster on this node only, until the cluster accepts it", "because", err)
 	return nil
 }
 
@@ -428,16 +428,16 @@ func (t *Table) Run(ctx context.Context) error {
 			return err
 		} else if err != nil && ctx.Err() == nil && err.Error() != refusal {
 			refusal = err.Error()
-			t.opt.Logger.Warn("max-data of the file or flag has no effect until the cluster takes it", "err", err)
+			t.opt.Logger.Warn("max-data of the file or flag has no effect until the cluster accepts it", "err", err)
 		}
 		if err := t.applyEdits(ctx); err != nil {
-			t.opt.Logger.Debug("the cluster has not taken the edits of this node's file", "err", err)
+			t.opt.Logger.Debug("the cluster has not accepted the edits of this node's file", "err", err)
 		}
 		if err := t.seedRedisVersion(ctx); err != nil {
-			t.opt.Logger.Debug("the cluster has not taken the version of Redis to announce", "err", err)
+			t.opt.Logger.Debug("the cluster has not accepted the version of Redis to announce", "err", err)
 		}
 		if err := t.propose(ctx); err != nil {
-			t.opt.Logger.Debug("the cluster has not taken this node's settings", "err", err)
+			t.opt.Logger.Debug("the cluster has not accepted this node's settings", "err", err)
 		}
 		if now := t.describeDifferences(); now != differences {
 			if differences = now; now != "" {

@@ -55,7 +55,7 @@ func (c Config) validateSentinel() error {
 	for _, name := range c.SentinelNames {
 		// Events separate their words by blanks.
 		if len(name) > maxNameLen || strings.ContainsFunc(name, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }) {
-			return fmt.Errorf("--sentinel-name %q: use at most %d characters and no blank, and separate several names by commas", name, maxNameLen)
+			return fmt.Errorf("--sentinel-name %q: use at most %d characters and no spaces, and separate several names by commas", name, maxNameLen)
 		}
 	}
 	return nil

@@ -42,7 +42,7 @@ func (c *Console) refuseOtherOrigin(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Sec-Fetch-Site") == "" {
 		m.Title = "The Host header does not match the page that sent this form"
 		m.Text = "If a reverse proxy is in front of the console, it must pass on the browser's Host header, with its port. " +
-			"In nginx, add this beside proxy_pass: proxy_set_header Host $http_host;"
+			"In nginx, add this next to proxy_pass: proxy_set_header Host $http_host;"
 		m.Detail = fmt.Sprintf("Origin: %.200s, but Host: %.200s", r.Header.Get("Origin"), r.Host)
 	}
 	c.layout.WriteMessage(w, r, m)

@@ -147,15 +147,15 @@ func (h *Checker) Condition() Condition {
 	case !h.Phase.Serving.Load():
 		return not(conditionLoading, "the node has started and is about to take commands")
 	case h.Phase.Preloading.Load():
-		return not(conditionLoading, "the node waits until the cluster's founder has loaded its data")
+		return not(conditionLoading, "the node waits until the node that created the cluster has loaded its data")
 	case len(incompatible) > 0 && !h.Mesh.AnyPeerUp():
 		return not(conditionIncompatible, strings.Join(slices.Sorted(maps.Values(incompatible)), "; "))
 	case len(otherSecret) > 0 && !h.Mesh.AnyPeerUp():
 		return not(conditionSecret, fmt.Sprintf("%s has another --cluster-secret than %s, or none: restart it with their secret", h.Mesh.Self, strings.Join(otherSecret, ", ")))
 	case users == login.Loading:
-		return not(conditionLoading, "the node has yet to learn the cluster's users from the other members")
+		return not(conditionLoading, "the node has not received the cluster's users from the other members yet")
 	case !h.HasSettings():
-		return not(conditionLoading, "the node has yet to learn the cluster's settings from the other members")
+		return not(conditionLoading, "the node has not received the cluster's settings from the other members yet")
 	case err != nil:
 		c.lacksSpace = lacksSpace
 		return not(conditionFull, err.Error())
@@ -170,7 +170,7 @@ func (h *Checker) Condition() Condition {
 		}
 		return not(conditionNoQuorum, short.Error())
 	case h.Draining():
-		return not(conditionLeaving, "the node has left but for its clients, and stops when they have gone")
+		return not(conditionLeaving, "the node has left the cluster, and stops once its clients have disconnected")
 	}
 	return c
 }

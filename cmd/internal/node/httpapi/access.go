@@ -31,7 +31,7 @@ var (
 	needsTLS   = refusal{http.StatusForbidden, "this route needs TLS: use https://"}
 	needsCert  = refusal{http.StatusForbidden, "this route needs a client certificate (--tls-auth-clients)"}
 	protected  = refusal{http.StatusForbidden, "protected mode: the default user has no password, so only this machine is served"}
-	loading    = refusal{http.StatusServiceUnavailable, "this node has not learnt the cluster's users yet: try again shortly"}
+	loading    = refusal{http.StatusServiceUnavailable, "this node has not received the cluster's users yet: try again shortly"}
 )
 
 // send also ends the connection, so that being refused does not keep it open.

@@ -92,6 +92,6 @@ func DropStaleData(ctx context.Context, store *storage.Store, m *mesh.Mesh, r *r
 	if err := antientropy.DropRestoredData(ctx, m.View().Ring, m.Self, r); err != nil {
 		return err
 	}
-	log.Info("dropped the stale data of a copied data directory, in slots where other owners have the current data")
+	log.Info("dropped the stale data of a copied data directory, in slots where other replicas have the current data")
 	return store.PutMeta(staleKey, nil)
 }

@@ -139,7 +139,7 @@ func (c *check) askMembers(s *Startup, dir dirState) (answered bool, err error) 
 func checkVersions(p *peer.Peers) error {
 	for _, s := range p.Stats() {
 		if s.OtherVersion {
-			return fmt.Errorf("this release cannot run beside member %s. The data directory is unchanged: start the old release again, "+
+			return fmt.Errorf("this release is not compatible with member %s. The data directory is unchanged: start the old release again, "+
 				"and first upgrade all members to %s, without --compatible-with; or stop all members, and then start them with this release (%s)", s.Name, peer.OldestRelease, s.Incompatible)
 		}
 	}

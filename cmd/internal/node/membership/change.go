@@ -61,7 +61,7 @@ func (m *Manager) Init(ctx context.Context) (any, error) {
 	if len(m.opt.Join) > len(v.Ring.Members()) {
 		more = "; any other nodes join by themselves"
 	}
-	return fmt.Sprintf("the cluster %016x is founded by %s, with %s%s", v.History.Cluster(), names, v.Ring.Config().Flags(), more), nil
+	return fmt.Sprintf("the cluster %016x is created by %s, with %s%s", v.History.Cluster(), names, v.Ring.Config().Flags(), more), nil
 }
 
 // Change carries out an operator's membership change.
@@ -111,7 +111,7 @@ func (m *Manager) checkLeave(ctx context.Context, name string) error {
 	if member, ok := m.opt.Mesh.View().Ring.Member(name); !ok || member.Leaving {
 		return nil
 	}
-	return &gossip.RefusedError{Reason: name + " stays: another member was asked to leave, or was removed, at the same moment, and too few would be left without both: let another node join first, or say --force"}
+	return &gossip.RefusedError{Reason: name + " stays: another member was asked to leave, or was removed, at the same moment, and too few would be left without both: add a node first, or use --force"}
 }
 
 // checkCancel fails with a *gossip.RefusedError if a member was replaced although its replacement

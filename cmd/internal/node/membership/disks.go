@@ -154,6 +154,6 @@ func (f *forecast) checkDisks() error {
 	}
 	d := f.disks[f.full[0]]
 	return dispatch.Refusal{Err: fmt.Errorf("the disk would be full at %s: %s would store about %s, and can store %s. "+
-		"First let another node join, enlarge the disks or delete keys; a node that is dead can be replaced instead. Or say --force",
+		"First add a node, enlarge the disks or delete keys; a dead node can be replaced instead. Or use --force",
 		strings.Join(f.full, ", "), f.full[0], bytesize.Format(d.then), bytesize.Format(d.capacity))}
 }

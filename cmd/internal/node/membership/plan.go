@@ -90,8 +90,8 @@ func (f *forecast) checkLeaves(events []ring.Event) error {
 		case left == 0:
 			return fmt.Errorf("%s would be the last member, which cannot leave", e.Name)
 		default:
-			return fmt.Errorf("without %s too there are %d members, and the cluster keeps %d copies of everything: "+
-				"let another node join first, or say --force", e.Name, left, f.then.Config().N)
+			return fmt.Errorf("without %s too there are %d members, and the cluster keeps %d copies of every key: "+
+				"add a node first, or use --force", e.Name, left, f.then.Config().N)
 		}
 	}
 	return nil

@@ -86,7 +86,7 @@ func TestPasswordGuardsJoins(t *testing.T) {
 	for _, password := range []string{"", "first"} {
 		stranger := newServer(t, "n4", port, "--join", c.n(1).gossipAddr(), "--requirepass", password)
 		stranger.start()
-		if code, last := stranger.wait(), lastLine(stranger.log()); code != 1 || !strings.Contains(last, "the present password") {
+		if code, last := stranger.wait(), lastLine(stranger.log()); code != 1 || !strings.Contains(last, "the current password") {
 			t.Errorf("a node with the password %q ends with exit code %d and %q", password, code, last)
 		}
 	}

@@ -261,7 +261,7 @@ func TestSlowSubscriber(t *testing.T) {
 	if n, err := io.Copy(io.Discard, slow); err != nil && !strings.Contains(err.Error(), "reset") || n > 40<<20 {
 		t.Errorf("the slow subscriber still read %d bytes, %v", n, err)
 	}
-	if log := c.n(2).log(); !strings.Contains(log, "a client that reads too slowly was cut off") {
+	if log := c.n(2).log(); !strings.Contains(log, "a client that reads too slowly was disconnected") {
 		t.Error("the log does not tell")
 	}
 }

@@ -222,7 +222,7 @@ func TestDumpFileOfAReplacedRedis(t *testing.T) {
 	}
 	s.terminate()
 	s.start()
-	s.awaitStatusText(3, `^To do: SAVE or BGSAVE at n1 has not renewed the dump file: .*my.rdb is still the file of`)
+	s.awaitStatusText(3, `^To do: SAVE or BGSAVE at n1 has not updated the dump file: .*my.rdb is still the file of`)
 	if err := os.Rename(dump, dump+".old"); err != nil {
 		t.Fatal(err)
 	}
@@ -264,7 +264,7 @@ func TestDumpFileOfAReplacedRedis(t *testing.T) {
 	if _, err := s.try("SAVE"); err == nil || s.saveInfo("rdb_last_bgsave_status") != "err" || s.saveInfo("rdb_saves") != "0" {
 		t.Errorf("SAVE answers %v, and INFO says %v", err, s.do("INFO", "persistence"))
 	}
-	s.awaitStatusText(3, `^To do: SAVE or BGSAVE at n1 has not renewed the dump file: .*not a regular file`)
+	s.awaitStatusText(3, `^To do: SAVE or BGSAVE at n1 has not updated the dump file: .*not a regular file`)
 	s.terminate()
 	if err := os.Remove(dump); err != nil {
 		t.Fatal(err)

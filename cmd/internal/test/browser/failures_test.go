@@ -100,7 +100,7 @@ func TestSearchWithoutOwners(t *testing.T) {
 
 	nodes[1].kill()
 	nodes[2].kill()
-	b.open("keys?match="+keysByOwnersLeft[false], "No owner of this key answers")
+	b.open("keys?match="+keysByOwnersLeft[false], "No replica of this key answers")
 	b.wantNoText("There is no key")
 	b.open("keys?match="+keysByOwnersLeft[true], "No answer from n", "it may exist")
 	b.open("keys?match=key*", "NOQUORUM")

@@ -87,7 +87,7 @@ func (r *backupRun) runTransaction(client *Client, name string, rng *rand.Rand) 
 		r.noteTransfer(name, err)
 	}
 	// A transaction may be refused while its slot changes owners, with or without a backup.
-	if err != nil && !r.faults && !strings.Contains(err.Error(), "not a present owner") {
+	if err != nil && !r.faults && !strings.Contains(err.Error(), "not a current owner") {
 		r.t.Errorf("a client got %v", err)
 	}
 }

@@ -95,7 +95,7 @@ func TestCompatibleWithBesideTooOldMember(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		c.mustFault(t, "stop n1")
 		flag, c.Node("n1").speaks = upgrade.PreviousRelease, peer.Range{}
-		refusal := regexp.MustCompile("cannot run beside member n2.* start the old release again.* restart n2 without --compatible-with")
+		refusal := regexp.MustCompile("is not compatible with member n2.* start the old release again.* restart n2 without --compatible-with")
 		if err := c.Start("n1"); err == nil || !refusal.MatchString(err.Error()) {
 			t.Errorf("the start beside n2: %v", err)
 		}

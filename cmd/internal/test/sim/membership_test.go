@@ -95,7 +95,7 @@ func TestLateWritesOfRemovedNodes(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		for _, remove := range [][]string{{"n4"}, {"n5"}, {"n5", "FORCE"}} {
 			said := ask("n1", append([]string{"DCLUSTER", "REMOVE"}, remove...)...)
-			if refused := len(remove) == 1 && remove[0] == "n5"; refused != strings.Contains(said, "say it once more with --force") {
+			if refused := len(remove) == 1 && remove[0] == "n5"; refused != strings.Contains(said, "repeat the command with --force") {
 				t.Errorf("remove %v: %s", remove, said)
 			}
 			time.Sleep(time.Second)

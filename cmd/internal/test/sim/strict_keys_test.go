@@ -11,7 +11,7 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
-const refusedAsStrict = "-NOQUORUM a strict key needs a majority of its owners, and 1 of the 2 needed can be reached"
+const refusedAsStrict = "-NOQUORUM a strict key needs a majority of its replicas, and 1 of the 2 needed can be reached"
 
 // parted is five nodes, of which eu1 and eu2 are cut off. Only eu1 of them owns the keys with the hash tag, and it leads those.
 type parted struct {

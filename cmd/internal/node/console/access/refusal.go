@@ -39,7 +39,7 @@ var (
 	}
 	errLoading = &Refusal{
 		http.StatusServiceUnavailable, "This node is not ready yet",
-		"It has yet to join its cluster and learn the users. The console opens by itself when it has.",
+		"It is joining its cluster and fetching the ACL users. The console opens by itself after that.",
 	}
 	errWrongPassword = &Refusal{
 		http.StatusUnauthorized, "Login failed", "The user or the password is wrong, or the user is disabled.",

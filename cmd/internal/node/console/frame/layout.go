@@ -171,7 +171,7 @@ func explainError(err error, user User) Message {
 		m.Status, m.Title = http.StatusForbidden, "You may not see this page"
 		m.Text = fmt.Sprintf("The user %s lacks a permission that it needs. Log in as another user, or ask for the permission (ACL SETUSER).", Text(user.Name))
 	case reply.Code() == "LOADING", notServing:
-		m.Title, m.Text = "This node takes no commands now", "Try again shortly, or open the console of another node."
+		m.Title, m.Text = "This node is not accepting commands", "Try again shortly, or open the console of another node."
 	case errors.Is(err, context.DeadlineExceeded):
 		m.Title, m.Text = "This page took too long", "The node is busy. Try again shortly."
 	default:

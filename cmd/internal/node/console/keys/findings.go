@@ -13,7 +13,7 @@ type finding struct {
 	Fact, Advice string
 }
 
-var noOwnerAnswers = finding{"bad", "No owner of this key answers.", "What they hold is unknown, so the key may exist."}
+var noOwnerAnswers = finding{"bad", "No replica of this key answers.", "What they hold is unknown, so the key may exist."}
 
 // findDoubt says why a key that no node has shown may exist all the same; nil: all its owners have answered.
 func findDoubt(p *keyPage) *finding {
@@ -31,7 +31,7 @@ func findDoubt(p *keyPage) *finding {
 func findingsOf(p *keyPage) (found []finding) {
 	byCopy, owners := p.ownersByCopy()
 	if p.Type == typeNone && len(p.Versions) > 0 {
-		found = append(found, finding{"", "This key was deleted, or has expired.", "Its tombstone stays until all owners have it."})
+		found = append(found, finding{"", "This key was deleted, or has expired.", "Its tombstone stays until all replicas have it."})
 	}
 	silent, behind := byCopy["unknown"], byCopy["behind"]
 	if len(p.Versions)+len(p.Increments) > 0 {
@@ -43,14 +43,14 @@ func findingsOf(p *keyPage) (found []finding) {
 	case len(silent) > 0:
 		found = append(found, finding{"warn", "No answer from " + listNames(silent) + ".", "This page shows what the other nodes hold."})
 	case len(p.Versions)+len(p.Increments) == 0:
-		found = append(found, finding{"", "This key does not exist.", "A write would store it on these owners."})
+		found = append(found, finding{"", "This key does not exist.", "A write would store it on these nodes."})
 	case len(behind) == 0 && owners > 1:
 		found = append(found, finding{"ok", fmt.Sprintf("All %d replicas agree.", owners), ""})
 	}
 	if len(behind) > 0 {
 		found = append(found, finding{
 			"warn", "Some writes have not reached " + listNames(behind) + ".",
-			"They are on their way, or a hint, a read or anti-entropy will bring them.",
+			"They are on their way, or hinted handoff, read repair or anti-entropy will deliver them.",
 		})
 	}
 	return append(append(found, findSiblings(p)...), findHints(p)...)

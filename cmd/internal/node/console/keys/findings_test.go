@@ -16,7 +16,7 @@ func TestFindings(t *testing.T) {
 		want []string
 	}{
 		"never written": {keyPage{Type: typeNone, Replicas: owners("none", "none")}, []string{"This key does not exist."}},
-		"all down":      {keyPage{Type: typeNone, Replicas: owners("unknown", "unknown")}, []string{"No owner of this key answers."}},
+		"all down":      {keyPage{Type: typeNone, Replicas: owners("unknown", "unknown")}, []string{"No replica of this key answers."}},
 		"deleted": {
 			keyPage{Type: typeNone, Replicas: owners("current", "current"), Versions: one},
 			[]string{"This key was deleted, or has expired.", "All 2 replicas agree."},

@@ -112,7 +112,7 @@ func loadKey(r *frame.Request) (any, error) {
 // explainPeekError blames the address for an option that DPEEK has refused.
 func explainPeekError(err error) error {
 	if refusal, ok := errors.AsType[frame.ReplyError](err); ok && refusal.Code() == "ERR" {
-		return frame.BadRequest("The key cannot be shown as this address asks (" + frame.Text(string(refusal)) + "). Open it again from Keys.")
+		return frame.BadRequest("This URL does not lead to a page of the key (" + frame.Text(string(refusal)) + "). Open it again from Keys.")
 	}
 	return err
 }

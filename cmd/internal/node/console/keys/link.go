@@ -70,7 +70,7 @@ func linkedKey(r *frame.Request) (string, error) {
 	case r.Query.Has("name"):
 		return r.Query.Get("name"), nil
 	case !r.Query.Has("sum"):
-		return "", frame.BadRequest("The address names no key. Find one under Keys, or add ?name=KEY.")
+		return "", frame.BadRequest("The URL names no key. Find one under Keys, or add ?name=KEY.")
 	}
 	s := scan{request: r, pattern: escapeGlob(r.Query.Get("prefix")) + "*", cursor: r.Query.Get("scan")}
 	for keys, err := range s.batches() {
@@ -83,7 +83,7 @@ func linkedKey(r *frame.Request) (string, error) {
 			}
 		}
 	}
-	return "", frame.BadRequest("This key is too long for an address, and is no longer where the search has found it. Search again.")
+	return "", frame.BadRequest("This key is too long for a URL, and is no longer where the search has found it. Search again.")
 }
 
 func checksumOf(key string) string {
