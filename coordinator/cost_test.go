@@ -34,7 +34,7 @@ const (
 var costExceptions = map[string][]string{
 	"moving or copying a key":             {"rename", "renamenx", "move", "copy"},
 	"deleting a collection with counters": {"del", "unlink"},
-	"changing a large string":             {"append", "setrange", "setbit", "bitfield", "dput", "ddel"},
+	"changing a large string":             {"append", "setrange", "bitfield", "dput", "ddel"},
 }
 
 // A growth says how much more a command may cost on the large key than on the small one.
@@ -150,6 +150,8 @@ func newCostKeys(c *meteredCluster, size int) *costKeys {
 		k.fill("ZADD "+key+"zfew", 10, scored)
 	}
 	k.run(fmt.Sprint("SETRANGE $string ", size*stringBytes, " x"))
+	k.run(fmt.Sprint("SETRANGE $bitmap 0 ", strings.Repeat("x", size*stringBytes)))
+	k.run("SETBIT $bitmap 0 1")
 	k.fillStream()
 	dump := k.run("DUMP $few")
 	k.dump = dump.Bytes()

@@ -42,9 +42,9 @@ func TestPatchesShareOneVersion(t *testing.T) {
 			"an owner's script":    scriptAt(r.follower("k")),
 			"an outsider's script": scriptAt(outsider, key("k")),
 		} {
-			for _, patch := range []string{"SETBIT k %d 1", "BITFIELD k SET u1 %d 1", "SETRANGE k %d @"} {
+			for _, patch := range []string{"BITFIELD k SET u1 %d 1", "SETRANGE k %d @"} {
 				do(leader, "DEL k")
-				do(leader, "SETBIT k 800000 0")
+				do(leader, "BITFIELD k SET u1 800000 0")
 				var lines []string
 				for i := range 20 {
 					lines = append(lines, fmt.Sprintf(patch, 1000*i), "GETBIT k 7", "GETRANGE k 0 3", "STRLEN k")

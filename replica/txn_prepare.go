@@ -127,7 +127,7 @@ func (t *txnGroup) loadKeys(w *work) (bulk bool, err error) {
 
 // isBulk reports whether an operation on a cell handles too much data for a lane.
 func (u *Update) isBulk(c *version.Cell) bool {
-	return u.Bytes >= BulkBytes || (u.Projection.IsWhole() || u.Projection.Lazy) && c.IsHead() && c.Size() >= BulkBytes
+	return u.Bytes >= BulkBytes || (u.Projection.SelectsAllOf(c) || u.Projection.Lazy) && c.IsHead() && c.Size() >= BulkBytes
 }
 
 // loadKey returns the pending entry of a key. Reads are repeatable: a transaction keeps the
@@ -285,7 +285,7 @@ func (t *txnGroup) readsExcerpt(k *txnKey, u *Update) (ok bool, err error) {
 // Pinning all collections would make cheap commands walk them, because the indexes have only the current
 // state. It would also hide the fields that a later step's quorum read repairs.
 func needsPin(stored *version.Cell, u *Update) bool {
-	return stored.IsHead() && (stored.Kind() == version.List || u.Projection.IsWhole())
+	return stored.IsHead() && (stored.Kind() == version.List || u.Projection.SelectsAllOf(stored))
 }
 
 // pinKey keeps the rows of a key readable as they are now. It runs on the lane, so stored is their state.

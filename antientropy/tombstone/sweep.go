@@ -241,7 +241,7 @@ func (c *Collector) walkFreed(s *sweep, visit func(version.Kind, []byte) error) 
 	switch head = snapshot.Head(); {
 	case !head.IsCollection() || !head.HasInvisibleRows():
 	case head.IsHead():
-		snapshot.Walk([]byte{byte(version.Hash)}, []byte{byte(version.LastKind) + 1}, false, each)
+		snapshot.Walk([]byte{byte(version.Hash)}, []byte{byte(version.LastStoredKind) + 1}, false, each)
 	default:
 		for i := 0; i < len(head.Fields) && each(&head.Fields[i]); i++ {
 		}

@@ -83,6 +83,31 @@ func TestEveryKind(t *testing.T) {
 	}
 }
 
+// A string in pages is a string to backups, to copy and to the console.
+func TestPagedString(t *testing.T) {
+	t.Parallel()
+	source, target := startNode(t), startNode(t)
+	source.do("SET", "bits", "sampled")
+	source.do("SETBIT", "bits", 400_000, 1)
+	source.do("SETBIT", "bits", 200_000, 1)
+	source.do("EXPIREAT", "bits", 1<<32)
+	source.checkCommands(kinds.String, "bits")
+	source.checkPieces("bits")
+	source.want("["+source.do("GET", "bits")+" <nil>]", "MGET", "bits", "none")
+	source.want("[0 [bits]]", "SCAN", 0, "TYPE", "string", "COUNT", 1000)
+	source.wantOnPage("key?name=bits", "sampled")
+	source.wantOnPage("keys?type=string", "name=bits")
+
+	file := filepath.Join(t.TempDir(), "backup.rdb")
+	mustRun(t, "backup", file, "-a", source.addr, "--verify")
+	for _, args := range [][]string{{"restore", file, "-a", target.addr}, {"copy", source.addr, target.addr, "--verify"}} {
+		target.do("FLUSHALL")
+		mustRun(t, args...)
+		target.want(source.do("GET", "bits"), "GET", "bits")
+		target.want(fmt.Sprint(1<<32), "EXPIRETIME", "bits")
+	}
+}
+
 // checkCommands checks that COPY, within a slot and across slots, and RESTORE make equal keys.
 func (n *testNode) checkCommands(kind kinds.Kind, key string) {
 	read := samples[kind].read

@@ -17,7 +17,12 @@ func (tx *Tx) Carry() version.Carried {
 	if _, ok := tx.Get(); !ok {
 		return nil
 	}
-	return tx.cell.Carry(tx.winner, tx.Now)
+	if !tx.cell.IsPaged() || len(tx.cell.Versions) == 1 {
+		return tx.cell.Carry(tx.winner, tx.Now)
+	}
+	strings := tx.Strings()
+	winner, _ := Winner(strings, tx.Now)
+	return strings.Carry(winner, tx.Now)
 }
 
 // PutSiblings replaces the key by a string with siblings.

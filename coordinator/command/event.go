@@ -153,7 +153,7 @@ func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 	}
 	name, class := c.eventName(n), c.eventClass
 	if class == 0 { // an internal command, or one of a group that has no class of its own
-		class = c.Env.Commands.kindEvents[sink.Next().Kind()]
+		class = c.Env.Commands.kindEvents[sink.Next().Kind().Type()]
 	}
 	before, after := tx.Exists(), sink.Next().End() > tx.Now
 	// Only the slot leader publishes the expiry of fields, so that there is one event.

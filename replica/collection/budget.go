@@ -16,6 +16,9 @@ var errOverLimit = errors.New("the projection is larger than its limit")
 
 // minLoadedBytes returns a lower bound, from the head alone, on the memory that loading p takes.
 func minLoadedBytes(head version.Head, p *version.Projection, now int64) int {
+	if head.IsPaged() {
+		return 0 // a string is never read from a snapshot
+	}
 	v, _ := head.View(now)
 	if p.IsWhole() {
 		return head.Size() + v.Len()*version.FieldOverhead

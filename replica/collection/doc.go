@@ -20,7 +20,7 @@
 //   - A lane runs a Loader on its uncommitted [Changes], so that it reads its own writes.
 //   - A [Snapshot] iterates over a collection that is too large to load.
 //
-// hash.go, list.go, zset.go and stream.go answer the queries of each type, helped by the in-memory
+// hash.go, list.go, zset.go, stream.go and bitmap.go answer the queries of each type, helped by the in-memory
 // [Indexes]: package rank finds an element by its rank, and package secondary caches what is derived
 // from the fields. Package overlay lays uncommitted changes over the stored rows. walk.go loads ranges of
 // fields, and caches those that a Reader loads again from the same state.

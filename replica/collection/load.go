@@ -59,6 +59,7 @@ const (
 	byDryRun             // the stream fields that a dry run of the command reads
 	byIndex              // list elements by index or by value
 	byCursor             // a page of fields from a cursor on
+	byBytes              // the pages of a bitmap that hold some bytes
 	allRows              // all fields
 	byName               // named fields
 )
@@ -67,6 +68,8 @@ func planFor(head version.Head, p *version.Projection, now int64, joinedBytes in
 	switch {
 	case head.VisibleCountUnknown(now) || p.Count > 0 && head.HasInvisibleRows() && head.Size() <= joinedBytes:
 		return joinAll // a few fields would not tell what is visible
+	case head.IsPaged() || p.Kind == version.Bitmap:
+		return planForPages(p)
 	case (p.Counted || p.Expired > 0) && head.HasPassedFieldExpiry(now):
 		return byExpiry
 	case p.Head:
@@ -125,6 +128,8 @@ func (l *Loader) loadIntoHead(how plan, p *version.Projection) (version.Head, er
 		return l.loadMembers(p)
 	case byDryRun:
 		return l.loadByDryRun(p)
+	case byBytes:
+		return l.loadPages(p)
 	case byIndex:
 		return l.loadElements(p)
 	case byCursor:

@@ -42,8 +42,12 @@ func splitThreshold(c *version.Cell) (bytes, fields int) {
 }
 
 // ShouldSplit reports whether the fields of a whole cell should move to rows of their own. From
-// wideBytes on, few fields are enough in any collection, and one in a hash.
+// wideBytes on, few fields are enough in any collection, and one in a hash. A bitmap is always split, because the load
+// of a head knows how much of it a command reads.
 func ShouldSplit(c *version.Cell, wideBytes int) bool {
+	if c.IsPaged() {
+		return c.CanSplit()
+	}
 	n := len(c.Bytes())
 	bytes, fields := splitThreshold(c)
 	if n >= wideBytes {

@@ -68,6 +68,9 @@ type Shape struct {
 
 // ShapeOf returns the shape of a key whose cell has any form, at a Unix time in ms. ok is false if the key is not alive.
 func ShapeOf(cell *version.Cell, now int64) (s Shape, ok bool) {
+	if cell.IsPaged() {
+		cell = cell.Summarize().Joined(now, nil)
+	}
 	shown, ok := cell.Winner(now)
 	if !ok || cell.End() <= now {
 		return Shape{}, false

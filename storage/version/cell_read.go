@@ -140,6 +140,9 @@ func (c *Cell) applyRule(best *Version) *Version {
 	case Initial:
 		return c.setValue(best)
 	case BitUnion, SketchUnion:
+		if pages := c.pagesBeside(best); pages != nil && best.Rule == BitUnion {
+			return pages
+		}
 		for i := range c.Versions {
 			if v := &c.Versions[i]; v.Rule == best.Rule && cmp.Or(v.Expiry, Forever) > cmp.Or(best.Expiry, Forever) {
 				best = v

@@ -108,10 +108,23 @@ func (d *decoder) fieldExtra() *fieldExtra {
 
 func (d *decoder) name() Field {
 	name := d.Bytes()
-	if d.Check(len(name) > 0 && Kind(name[0]) < knownKinds && (name[0] != 0 || len(name) == 1) && (Kind(name[0]) != Stream || len(name) > 1)); d.Bad {
+	if d.Check(len(name) > 0 && Kind(name[0]).allowsName(name[1:])); d.Bad {
 		return Field{Name: expiryName}
 	}
 	return namedField(name)
+}
+
+// allowsName reports whether a field of the kind can have a name.
+func (k Kind) allowsName(name []byte) bool {
+	switch k {
+	case String: // the expiry
+		return len(name) == 0
+	case Stream:
+		return len(name) > 0
+	case Bitmap:
+		return isPageName(name)
+	}
+	return k < knownKinds
 }
 
 // versions appends f's versions to out, and reads f's contributions.
@@ -137,6 +150,7 @@ func (d *decoder) versions(f *Field, out []FieldVersion) []FieldVersion {
 		}
 		v.Value = d.value()
 		d.Check(j == 0 || out[len(out)-1].compare(&v) < 0)
+		d.Check(Kind(f.Name[0]) != Bitmap || len(v.Value) <= BitmapPageBytes)
 		if f.Name[0] == 0 {
 			d.Check(isExpiryValue(v.Value))
 		}

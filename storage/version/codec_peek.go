@@ -15,5 +15,5 @@ func PeekLiveCollection(b []byte, now int64) (_ Kind, ok bool) {
 		return 0, false
 	}
 	v := &c.Versions[0]
-	return v.Kind(), v.Kind() != String && now < c.endOf(v)
+	return v.Kind(), v.Kind().Type() != String && now < c.endOf(v)
 }

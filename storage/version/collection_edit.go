@@ -133,7 +133,7 @@ func (h Head) NeedsAll(now int64, e *Edit, seen *Context) bool {
 	if e != nil && e.IgnoresExpiry {
 		now = 0
 	}
-	return h.VisibleCountUnknown(now) || h.needsFieldNames() && h.replacedBy(now, e) ||
+	return h.VisibleCountUnknown(now) || h.needsFieldNames() && h.replacedBy(now, e) || h.replacesUnions(e, now) ||
 		seen != nil && !h.isCoveredBy(seen.Past.Without(seen.Missing))
 }
 

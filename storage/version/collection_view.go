@@ -50,7 +50,12 @@ func (c *Cell) View(now int64) (v View, ok bool) {
 	if c == nil || c.Collection == nil {
 		return v, false
 	}
-	v.Kind, v.cell, v.now = c.newest().Kind(), c, now
+	return c.viewOf(c.newest().Kind(), now)
+}
+
+// viewOf is View for the fields of a kind, which a newer version may hide. c is a collection.
+func (c *Cell) viewOf(kind Kind, now int64) (v View, ok bool) {
+	v.Kind, v.cell, v.now = kind, c, now
 	k := c.of(v.Kind)
 	if k.fields == 0 { // as for a string
 		return v, false

@@ -26,6 +26,10 @@ func (c *Cell) Edit(m Mint, e Edit) (next *Cell, delta Mergeable, dot vclock.Dot
 	if e.Push != nil {
 		e.Changes = append(slices.Clip(e.Changes), e.Push.changes(m, was, e.Replace)...)
 	}
+	if c.replacesUnions(&e, m.Now) {
+		pages, _ := c.Pages(m.Now)
+		e.Changes = pages.withUnions(e.Changes)
+	}
 	if alive && was.emptiedBy(e.Changes) && !c.keepsInvisible(&e, m.Now) || e.Replace && len(e.Changes) == 0 {
 		return c.Put(m, e.deletion())
 	}
@@ -41,6 +45,11 @@ func (c *Cell) Edit(m Mint, e Edit) (next *Cell, delta Mergeable, dot vclock.Dot
 	}
 	known := c.Context()
 	v := Version{Dot: dot, Past: known.Past.DropOldTimes(), Time: m.Time, Flags: e.Kind.flags(), Seen: known.Seen}
+	if e.Kind == Bitmap {
+		if v.Renewed = m.Time; alive {
+			v.Renewed = c.newest().rank()
+		}
+	}
 	spare, err := v.reserveDots(m, e.mostSiblings()-1)
 	if dot = v.Dot; err != nil {
 		return nil, Mergeable{}, vclock.Dot{}, err
@@ -81,7 +90,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next *Cell, delta Mergeable, dot vclock.Dot
 			*f = f.withSiblingsOf(c.LookupField(f), observed)
 		}
 	}
-	if alive && e.ChangesOnlyExpiry() {
+	if alive && e.ChangesOnlyExpiry() && e.Kind != Bitmap {
 		v.Time, v.Renewed = c.newest().Time, m.Time // so that a concurrent write of another kind wins
 	}
 	slices.SortFunc(changes, func(f, g Field) int { return compareFields(&f, &g) })

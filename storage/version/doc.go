@@ -64,6 +64,7 @@
 //	intent.go             the record of a command that takes several writes
 //	collection*.go        all fields of a key: [Cell.View] reads them, and [Cell.Edit] writes them
 //	list.go, stream*.go   what these types add; zset.go does so with package zset
+//	bitmap.go             a long string that SETBIT has stored as a collection of pages
 //
 // A large collection is split into a head and one row per field:
 //

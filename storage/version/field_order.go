@@ -15,8 +15,8 @@ import (
 // expiryName is the name of the field that holds the collection's [Generation]. It sorts first.
 var expiryName = []byte{0}
 
-// spilledName names that field. It sorts last.
-var spilledName = []byte{byte(LastKind), 0xff}
+// spilledName names that field. It sorts last. Stored heads have this name, which is older than the kinds after Stream.
+var spilledName = []byte{byte(Stream), 0xff}
 
 func (f *Field) standsForSpilled() bool { return bytes.Equal(f.Name, spilledName) }
 
@@ -28,7 +28,7 @@ func newField(k Kind, name []byte) Field {
 func namedField(name []byte) Field { return Field{Name: name, hash: hashName(name)} }
 
 // hashName returns a field's sort key, which is the same on every node: a hash of the name
-// without its kind or, for lists and streams, the first bytes of the name.
+// without its kind or, for the ordered kinds, the first bytes of the name.
 func hashName(name []byte) uint64 {
 	if !Kind(name[0]).isOrdered() {
 		return HashOf(name[1:])
@@ -39,10 +39,20 @@ func hashName(name []byte) uint64 {
 }
 
 func compareFields(f, g *Field) int {
-	if c := cmp.Or(cmp.Compare(f.Name[0], g.Name[0]), cmp.Compare(f.hash, g.hash)); c != 0 {
+	if f.Name[0] != g.Name[0] {
+		return cmp.Compare(f.kindOrder(), g.kindOrder())
+	}
+	if c := cmp.Compare(f.hash, g.hash); c != 0 {
 		return c
 	}
 	return bytes.Compare(f.Name, g.Name)
+}
+
+func (f *Field) kindOrder() Kind {
+	if f.standsForSpilled() {
+		return knownKinds
+	}
+	return Kind(f.Name[0])
 }
 
 // search returns the index at which f is, or would be, in sorted fields.

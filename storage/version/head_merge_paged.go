@@ -76,7 +76,7 @@ func (m *PagedMerge) Sample(now int64) *Cell {
 		fields = append(fields, expiry)
 	}
 	generation, _ := GenerationOf(&expiry, now)
-	for k := String + 1; k <= LastKind; k++ {
+	for k := String + 1; k <= LastStoredKind; k++ {
 		if f := m.sampleField(k, visibility{generation.Begin, now}); f != nil {
 			fields = append(fields, *f)
 		}

@@ -15,14 +15,15 @@ type Projection struct {
 	// Head selects no fields: only the key's kind, its value if it is a string, the number of
 	// fields, and the expiry.
 	Head bool
-	// Counted, with Head, also counts a hash's expired fields, so that its length is exact.
+	// Counted, with Head, also counts a hash's expired fields, so that its length is exact. With the name of a
+	// page, it selects the last page too.
 	Counted bool
 	// Expired, with Head, selects at most this many expired fields of a hash.
 	Expired int
 	// Lazy, with Head, means that the command decides from the head what else to load. A
 	// collection that is not split is loaded whole.
 	Lazy bool
-	// Bytes selects bytes of a string, so the cell may be an excerpt; nil: all bytes.
+	// Bytes selects bytes of a string, so the cell may be an excerpt, or a head with some pages; nil: all bytes.
 	Bytes ByteRange
 	// Blind, with NoBytes, does not even select a string's length, which may depend on the values of its siblings.
 	Blind bool
@@ -85,6 +86,22 @@ func (p Projection) IsWhole() bool {
 	return len(p.Names) == 0 && p.DryRun == nil && !p.SelectsElements() && !p.SelectsMembers() && !p.Head && p.Count == 0
 }
 
+// SelectsAllOf reports whether p selects all fields of a cell.
+func (p Projection) SelectsAllOf(c *Cell) bool {
+	return p.IsWhole() || p.Head && p.Bytes == nil && c.IsPaged()
+}
+
+// BytesOf returns the bytes [from, to) that p selects of a string of some length.
+func (p Projection) BytesOf(length int) (from, to int) {
+	if p.Bytes == nil {
+		return 0, length
+	}
+	if from, to = p.Bytes(length); from >= min(to, length) {
+		return 0, 0
+	}
+	return from, min(to, length)
+}
+
 // AffectedBy reports whether merging writes may change what p selects.
 func (p Projection) AffectedBy(writes Mergeable) bool {
 	return len(p.Names) == 0 || !writes.isDelta() || slices.ContainsFunc(writes.Fields, func(f Field) bool {
@@ -101,7 +118,9 @@ func (p Projection) Fields() []Field {
 	out := make([]Field, 0, len(p.Names)*len(kinds))
 	for _, k := range kinds {
 		for _, name := range p.Names {
-			out = append(out, newField(k, name))
+			if k != Bitmap || isPageName(name) {
+				out = append(out, newField(k, name))
+			}
 		}
 	}
 	return Sorted(out)

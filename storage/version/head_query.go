@@ -71,7 +71,7 @@ func between(all []Interval, n int) (out []Interval) {
 	return out
 }
 
-// QueryResult holds the answers to a projection's queries on a large sorted set or stream.
+// QueryResult holds the answers to a projection's queries on a large sorted set, stream or bitmap.
 type QueryResult struct {
 	Intervals []Interval         // of Projection.Ranks
 	Members   []zset.Member      // in Intervals
@@ -80,6 +80,8 @@ type QueryResult struct {
 
 	Counts        map[string][]KeyCount  // of the indexes that Projection.DryRun has counted, by their IDs
 	Cardinalities map[string]Cardinality // likewise
+
+	JoinedBytes int // how much of a bitmap the projection selects
 }
 
 // KeyCount says how many fields have one key of an index, and names the first and the last of them.

@@ -9,7 +9,8 @@ import (
 
 // HasEnds reports whether this is the head of a list or stream.
 func (h Head) HasEnds() bool {
-	return h.Kind().isOrdered() && (h.of(List).fields == 0 || h.of(Stream).fields == 0)
+	k := h.Kind()
+	return (k == List || k == Stream) && (h.of(List).fields == 0 || h.of(Stream).fields == 0)
 }
 
 // IsAtEnd reports whether a head's end caches tell if an element exists, so that its row need

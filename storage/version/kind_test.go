@@ -9,15 +9,15 @@ func TestKindsHaveTheirOwnNames(t *testing.T) {
 			t.Errorf("kind %d is named %q, which is kind %d", k, k, named)
 		}
 	}
-	if named, ok := KindNamed((LastKind + 1).String()); ok {
+	if named, ok := KindNamed((LastStoredKind + 1).String()); ok {
 		t.Errorf("an unknown kind is taken for a %v", named)
 	}
 }
 
 func TestHowKindsAreStored(t *testing.T) {
 	t.Parallel()
-	for k := range LastKind + 2 { // with an unknown one
-		if k.isOrdered() != (k == List || k == Stream) || k.hasCounters() != (k == Hash || k == SortedSet) {
+	for k := range LastStoredKind + 2 { // with an unknown one
+		if k.isOrdered() != (k == List || k == Stream || k == Bitmap) || k.hasCounters() != (k == Hash || k == SortedSet) {
 			t.Errorf("a %v is ordered: %v, and has counters: %v", k, k.isOrdered(), k.hasCounters())
 		}
 	}

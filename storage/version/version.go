@@ -19,6 +19,7 @@ type Version struct {
 	length uint32 // in an excerpt: of the whole value, if the encoding omits it; else 0
 	Expiry int64  // Unix ms from which the version is a tombstone; 0: never
 	// Renewed is when an expiry alone was last changed (cell_renewal.go); 0: never. Time is not changed by that.
+	// In a version of a Bitmap, it is when the bitmap was made.
 	Renewed hlc.Timestamp
 	Seen    []SeenContribution // the counter contributions that the writer had seen, sorted by actor
 	Value   []byte             // nil in a tombstone, or where it was dropped
@@ -89,8 +90,8 @@ func (v *Version) Clock() vclock.DotSet {
 
 // newer is the last-writer-wins order: by timestamp, and then by dot.
 func (v *Version) newer(w *Version) bool {
-	if v.Time != w.Time {
-		return v.Time > w.Time
+	if a, b := v.rank(), w.rank(); a != b {
+		return a > b
 	}
 	return v.Dot.Compare(w.Dot) > 0
 }

@@ -120,7 +120,7 @@ func (l *list) updateEntry(e *entry, row []byte, cell *version.Cell, now int64) 
 		return
 	}
 	e.end, e.Kind, e.Elements = cell.End(), version.String, 0
-	if v, ok := cell.View(now); ok {
+	if v, ok := cell.View(now); ok && v.Kind != version.Bitmap {
 		e.Kind, e.Elements = v.Kind, v.NumEntries() // without a stream's metadata
 	}
 	if len(l.mu.entries) > capacity {

@@ -98,6 +98,7 @@ func (g *merger) writeMerged(ctx context.Context, key rdbfile.Key, copies []keyC
 // writeCell writes what GET or DGET reads of a whole cell, if anything. A string that only DGET shows is written as
 // one that has expired, which Redis skips.
 func (g *merger) writeCell(key rdbfile.Key, cell *version.Cell) error {
+	cell = cell.Joined(g.now, nil)
 	if view, ok := cell.View(g.now); ok {
 		key.Expiry = view.Expiry()
 		return g.out.WriteKey(key, datatype.DumpWithSiblings(view, g.now))

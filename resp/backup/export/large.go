@@ -61,7 +61,7 @@ func (g *merger) writeLarge(ctx context.Context, key rdbfile.Key, heads []keyCop
 		copies = append(copies, version.Copy{Cell: rest})
 	}
 	merged := version.NewPagedMerge(copies)
-	sample := merged.Sample(g.now)
+	sample := merged.Sample(g.now).Joined(g.now, merged)
 	view, isCollection := sample.View(g.now)
 	switch {
 	case reader.err != nil:

@@ -52,7 +52,7 @@ type Type struct {
 	ParseScan func(v *rdb.Value, words [][]byte) error
 }
 
-// All has a row for each [version.Kind]. It never changes.
+// All has a row for each [version.Kind] that clients know. It never changes.
 var All = []*Type{
 	{Kind: version.String, RDB: rdb.String, Title: "string", Events: "$"},
 	{
@@ -91,7 +91,7 @@ var All = []*Type{
 // Of returns the row of a key's kind. The decoders of cells let no unknown kind through.
 func Of(kind version.Kind) *Type {
 	for _, t := range All {
-		if t.Kind == kind {
+		if t.Kind == kind.Type() {
 			return t
 		}
 	}

@@ -123,17 +123,17 @@ func objectEncoding(tx *command.Tx, c *command.Call) command.Reply {
 	if k, _ := tx.Kind(); k != version.String {
 		return command.Bulk([]byte(datatype.Of(k).Encoding(tx.View(), c.Env.EncodingLimits())))
 	}
-	if v, _ := tx.Excerpt(); v.IsShort() {
+	if v, _ := tx.Excerpt(c); v.IsShort() {
 		return command.Bulk([]byte(EncodingOf(v.Bytes)))
 	}
 	return command.Bulk([]byte("raw"))
 }
 
-func objectRefCount(tx *command.Tx, _ *command.Call) command.Reply {
+func objectRefCount(tx *command.Tx, c *command.Call) command.Reply {
 	if k, _ := tx.Kind(); k != version.String {
 		return command.Int(1)
 	}
-	v, _ := tx.Excerpt()
+	v, _ := tx.Excerpt(c)
 	if n, number := codec.ParseInteger(v.Bytes); number && n >= 0 && n < sharedBelow {
 		return command.Int(sharedCount)
 	}

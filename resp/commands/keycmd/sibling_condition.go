@@ -42,5 +42,5 @@ func expectsValue(c *command.Call) bool { return c.Options&hasContext != 0 }
 
 // stringSiblings returns the siblings that DGET shows. It leaves out collections, which the newest string hides.
 func stringSiblings(tx *command.Tx) []version.Sibling {
-	return slices.DeleteFunc(tx.Cell().Siblings(tx.Now), func(s version.Sibling) bool { return s.Version.Kind() != version.String })
+	return slices.DeleteFunc(tx.Strings().Siblings(tx.Now), func(s version.Sibling) bool { return s.Version.Kind() != version.String })
 }

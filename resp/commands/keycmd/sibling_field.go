@@ -57,7 +57,7 @@ func dgetField(tx *command.Tx, c *command.Call) command.Reply {
 			values = append(values, siblingReply(c, command.Bulk(s.Value), &version.Version{Dot: s.Dot, Time: s.Time}, expiry))
 		}
 	}
-	k = tx.Cell().Kind()
+	k = tx.Cell().Kind().Type()
 	seen := tx.Cell().FieldContext(k, name)
 	return command.Array(fieldToken(c, &seen, k), command.Array(values...))
 }

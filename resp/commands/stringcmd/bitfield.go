@@ -200,11 +200,11 @@ func bitFieldRO(tx *command.Tx, c *command.Call) command.Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	return getFields(tx, ops)
+	return getFields(tx, c, ops)
 }
 
-func getFields(tx *command.Tx, ops []fieldOp) command.Reply {
-	v, _ := tx.Excerpt()
+func getFields(tx *command.Tx, c *command.Call, ops []fieldOp) command.Reply {
+	v, _ := tx.Excerpt(c)
 	for i := range ops {
 		ops[i].at = v.Bit(ops[i].at)
 	}
@@ -254,7 +254,7 @@ func bitField(tx *command.Tx, c *command.Call) command.Reply {
 	ops, _ := parseFields(c.Args, false) // parseBitField has checked them
 	size := fieldsEnd(ops)
 	if size == 0 {
-		return getFields(tx, ops)
+		return getFields(tx, c, ops)
 	}
 	var results command.Reply
 	tx.Patch(version.LastWriter, int(size), func(v []byte) { results = runFields(ops, v) })

@@ -16,9 +16,10 @@ var bitmapCommands = []command.Command{
 			Name: "setbit", Group: "bitmap", Since: "2.2.0", Arity: 4, Flags: "write denyoom",
 			Syntax:  "key offset:int value:int",
 			Keys:    spec.Keys{spec.Key(1, "RW access update")},
-			Summary: "Write one bit of a string", Cost: spec.ValueSize,
+			Summary: "Write one bit of a string", Cost: spec.Constant,
+			CostNote: "but the first call after another command has written the string costs its size",
 		},
-		Class: command.RMW, Parse: parseSetBit, Handler: setBit, Padding: setBitPadding,
+		Class: command.RMW, Needs: setBitPage, Parse: parseSetBit, Handler: setBit, Padding: setBitPadding,
 	},
 	{
 		Spec: spec.Spec{
@@ -27,7 +28,7 @@ var bitmapCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Read one bit of a string", Cost: spec.Constant,
 		},
-		NeedsBytes: getBitBytes, Handler: getBit,
+		Needs: getBitPage, NeedsBytes: getBitBytes, Handler: getBit,
 	},
 	{
 		Spec: spec.Spec{
@@ -91,7 +92,7 @@ func getBit(tx *command.Tx, c *command.Call) command.Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	v, _ := tx.Excerpt()
+	v, _ := tx.Excerpt(c)
 	return command.Int(int64(bitAt(v.Bytes, v.Bit(at))))
 }
 
@@ -110,11 +111,21 @@ func setBitPadding(args [][]byte) int64 {
 	return offset >> 3
 }
 
+// setBitPage selects the length too if the bit is cleared: the command then has an event only if it was set, or if the string grows.
+func setBitPage(c *command.Call) version.Projection {
+	p := command.PageProjection(c.Amount >> 3)
+	p.Counted = c.Args[3][0] == '0'
+	return p
+}
+
 func setBit(tx *command.Tx, c *command.Call) command.Reply {
-	old, _ := tx.Get()
-	size, was, bit := int(c.Amount>>3)+1, bitAt(old, c.Amount), c.Args[3][0]-'0'
-	tx.Patch(version.BitUnion, size, func(v []byte) { setBitAt(v, c.Amount, bit) })
-	tx.NoEvent = bit == was && size <= len(old)
+	var was byte
+	bit := c.Args[3][0] - '0'
+	grows := tx.PatchByte(int(c.Amount>>3), func(b []byte) {
+		was = bitAt(b, c.Amount&7)
+		setBitAt(b, c.Amount&7, bit)
+	})
+	tx.NoEvent = bit == was && !grows
 	return command.Int(int64(was))
 }
 
@@ -170,7 +181,7 @@ func parseCountRange(args [][]byte) (r bitRange, ok bool, err error) {
 // bitCount handles BITCOUNT. Like Redis, it checks for the key before it checks the other
 // arguments.
 func bitCount(tx *command.Tx, c *command.Call) command.Reply {
-	v, found := tx.Excerpt()
+	v, found := tx.Excerpt(c)
 	if !found {
 		return command.Int(0)
 	}
@@ -227,7 +238,7 @@ func bitPos(tx *command.Tx, c *command.Call) command.Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	v, found := tx.Excerpt()
+	v, found := tx.Excerpt(c)
 	if !found {
 		return command.Int(-want)
 	}
@@ -265,6 +276,11 @@ func findBit(value []byte, bit byte, first, last int64) int64 {
 		at++
 	}
 	return -1
+}
+
+func getBitPage(c *command.Call) version.Projection {
+	at, _ := parseBitOffset(c.Args[2], 0)
+	return command.PageProjection(at >> 3)
 }
 
 func getBitBytes(c *command.Call) version.ByteRange {

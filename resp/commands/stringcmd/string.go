@@ -159,8 +159,8 @@ func mget(tx *command.Tx, _ *command.Call) command.Reply {
 	return command.BulkOrNull(tx.Get())
 }
 
-func strLen(tx *command.Tx, _ *command.Call) command.Reply {
-	v, _ := tx.Excerpt()
+func strLen(tx *command.Tx, c *command.Call) command.Reply {
+	v, _ := tx.Excerpt(c)
 	return command.Int(v.Length)
 }
 

@@ -52,7 +52,7 @@ func getRange(tx *command.Tx, c *command.Call) command.Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	v, _ := tx.Excerpt()
+	v, _ := tx.Excerpt(c)
 	first, last, ok := clampRange(from, to, v.Length)
 	if !ok || isReversed(from, to) {
 		return command.Bulk(nil)

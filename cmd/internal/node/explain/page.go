@@ -121,17 +121,19 @@ func newElement(label string, all ...[]byte) element {
 	return e
 }
 
+// bytesOf returns which bytes the page needs of a string of some length.
+func (q pageRequest) bytesOf(length int) (from, to int) {
+	return min(q.Cursor.Index, length), min(q.Cursor.Index+maxPageBytes+utf8.UTFMax, length)
+}
+
 // localPage returns a page of this node's own copy, or else of a hint.
 func (e *Explainer) localPage(q pageRequest) (page, error) {
-	wanted := func(length int) (from, to int) {
-		return min(q.Cursor.Index, length), min(q.Cursor.Index+maxPageBytes+utf8.UTFMax, length)
-	}
-	own, err := e.replica.GetProjection(q.Key, version.Projection{Head: true, Bytes: wanted})
+	own, err := e.replica.GetProjection(q.Key, version.Projection{Head: true, Bytes: q.bytesOf})
 	if err != nil {
 		return page{}, err
 	}
 	now := e.now().UnixMilli()
-	if own.IsHead() && q.Dot.IsZero() {
+	if own.IsHead() && !own.IsPaged() && q.Dot.IsZero() {
 		if _, alive := own.View(now); alive {
 			return e.largePage(q, now)
 		}
@@ -151,6 +153,10 @@ func (e *Explainer) localPage(q pageRequest) (page, error) {
 // pageOfCell returns a page of a string, or of a collection that is stored as one row. ok is false
 // if the cell has no such value.
 func pageOfCell(cell *version.Cell, q pageRequest, now int64) (_ page, ok bool) {
+	if pages, ok := cell.Pages(now); ok && cell.Kind() == version.Bitmap && q.Dot.IsZero() {
+		from, to := q.bytesOf(pages.Len())
+		return pageOfString(pages.Read(from, to), from, pages.Len(), q.Cursor), true
+	}
 	if view, alive := cell.View(now); alive && q.Dot.IsZero() {
 		if view.Kind == version.SortedSet {
 			return pageOfMembers(view, membersFrom(view, q.Cursor.Index), q.Cursor), true
@@ -173,14 +179,19 @@ func pageOfCell(cell *version.Cell, q pageRequest, now int64) (_ page, ok bool) 
 	if excerpt, ok := cell.AsExcerpt(); ok {
 		offset, length = excerpt.Extent()
 	}
-	p := page{Type: version.String.String(), Length: length, From: min(q.Cursor.Index, length)}
+	return pageOfString(s.Value, offset, length, q.Cursor), true
+}
+
+// pageOfString returns a page of a string of some length, given its bytes from an offset on.
+func pageOfString(value []byte, offset, length int, c cursor) page {
+	p := page{Type: version.String.String(), Length: length, From: min(c.Index, length)}
 	if p.From < length {
-		p.Bytes = prefixOf(s.Value[p.From-offset:], maxPageBytes).Bytes
+		p.Bytes = prefixOf(value[p.From-offset:], maxPageBytes).Bytes
 	}
 	if end := p.From + len(p.Bytes); end < length {
 		p.Next = cursor{Index: end}.String()
 	}
-	return p, true
+	return p
 }
 
 // largePage returns a page of a collection that has a row for each field.

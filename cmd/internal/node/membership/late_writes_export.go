@@ -54,6 +54,7 @@ func replayCommands(kc wire.KeyedCell, since, now int64) []datatype.Command {
 	if !slices.ContainsFunc(kc.Cell.Versions, func(v version.Version) bool { return v.Time.Millis() > since }) {
 		return replayRenewals(kc, since, now)
 	}
+	kc.Cell = kc.Cell.Joined(now, nil)
 	s, alive := kc.Cell.Winner(now)
 	if !alive {
 		return []datatype.Command{{"DEL", string(kc.Key.Key)}}

@@ -110,7 +110,6 @@ func TestPipelineStopsAtTheBound(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, command := range []func(key string) []any{
-		func(key string) []any { return []any{"SETBIT", key, 8 * valueBytes, 1} },
 		func(key string) []any { return []any{"SETRANGE", key, valueBytes, "v"} },
 		func(key string) []any { return []any{"BITFIELD", key, "SET", "u8", fmt.Sprint("#", valueBytes), 1} },
 		func(key string) []any {
