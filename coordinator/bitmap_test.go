@@ -3,6 +3,7 @@ package coordinator
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,7 +31,8 @@ var stringCommands = []string{
 	"TYPE K", "OBJECT ENCODING K", "OBJECT REFCOUNT K", "EXISTS K", "INCR K", "INCRBYFLOAT K 1", "PFCOUNT K", "SET K v NX GET",
 	"HGET K f", "HLEN K", "HGETALL K", "HSET K f v", "LRANGE K 0 -1", "LPUSH K v", "SRANDMEMBER K", "ZRANGE K 0 -1", "XRANGE K - +", "XADD K 1 f v",
 	"EXPIREAT K 2000000000", "PERSIST K", "GETEX K EXAT 3000000000",
-	"BITOP NOT K.near K;GET K.near", "BITOP OR farK K;GET farK", "COPY K K.near REPLACE;GET K.near;EXPIRETIME K.near", "COPY K farK REPLACE;GET farK",
+	"BITOP NOT K.near K;GET K.near", "BITOP OR farK K;GET farK", "SADD farK.set a;BITOP OR farK K farK.set",
+	"COPY K K.near REPLACE;GET K.near;EXPIRETIME K.near", "COPY K farK REPLACE;GET farK",
 	"RPUSH K.ids 1;SORT K.ids BY nosort GET T*;SORT K.ids BY T* ALPHA", "SET K.x a;LCS K K.x LEN",
 	"RENAME K farK;RENAME farK K", "MOVE K 1;1: MOVE K 0",
 }
@@ -136,6 +138,45 @@ func TestPagedStringIsASibling(t *testing.T) {
 		do(n, "DPUT one value CONTEXT "+strings.Fields(do(n, "DGET one"))[2])
 		if got := do(n, "DGET one"); !strings.HasSuffix(got, "*1 $5 value") {
 			t.Errorf("DGET after a DPUT with its context: %.80q", got)
+		}
+	})
+}
+
+// A write with a context replaces a bitmap whole or not at all, and a change of its expiry is no write (invariants: no dropped
+// sibling, expiry is no write). So each script leaves the siblings that it leaves of a short bitmap.
+func TestPagedStringKeepsTheRulesOfSiblings(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, Options{}, func(r *rig) {
+		do, n := r.client(), r.nodes["n1"]
+		run := func(name, script string, last int) (outcome []string) {
+			do(n, "SETBIT "+name+" 1 1")
+			do(n, fmt.Sprint("SETBIT ", name, " ", last, " 1"))
+			context := strings.Fields(do(n, "DGET "+name))[2]
+			fill := strings.NewReplacer(" k", " "+name, "SEEN", context, "LAST", fmt.Sprint(last-1))
+			for line := range strings.SplitSeq(fill.Replace(script), "; ") {
+				time.Sleep(time.Second)
+				outcome = append(outcome, do(n, line)[:1])
+			}
+			_, siblings, _ := strings.Cut(strings.ReplaceAll(do(n, "DGET "+name), "\x00", ""), " *")
+			values := slices.DeleteFunc(strings.Fields(siblings), func(word string) bool { return word[0] == '$' })
+			slices.Sort(values)
+			return append(append(outcome, values...), do(n, "TTL "+name))
+		}
+		for i, script := range []string{
+			"SETBIT k LAST 1; DPUT k value CONTEXT SEEN",
+			"SETBIT k LAST 1; DDEL k CONTEXT SEEN; DPUT k value",
+			"SETBIT k LAST 1; DPUT k value IFCONTEXT SEEN",
+			"EXPIRE k 900; DPUT k value CONTEXT SEEN",
+			"EXPIRE k 900; DPUT k value IFCONTEXT SEEN",
+			"EXPIRE k 900; DPUT k value CONTEXT SEEN KEEPTTL",
+			"EXPIRE k 900; DDEL k IFCONTEXT SEEN",
+			"DPUT k value; EXPIRE k 900",
+			"DPUT k value; GETEX k EX 900; PERSIST k",
+			"DPUT k value; SETBIT k 1 1",
+		} {
+			if got, want := run(fmt.Sprint("paged", i), script, 200_003), run(fmt.Sprint("plain", i), script, 203); !slices.Equal(got, want) {
+				t.Errorf("%s: %q, want %q", script, got, want)
+			}
 		}
 	})
 }

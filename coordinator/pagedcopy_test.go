@@ -66,7 +66,7 @@ func TestPagedCopy(t *testing.T) {
 		"zset":   {[]string{"ZINCRBY {t}K 7 m0005", "ZADD to 1 old", "EXPIRE to 5"}, "COPY {t}K to REPLACE", ":1", 0, "to", ":1"},
 		"set":    {nil, "MOVE {t}K 3", ":1", 3, "{t}K", ":0"},
 		"hash":   {[]string{"HEXPIRE {t}K 900 FIELDS 2 7 1400", "HINCRBY {t}K 2000 4", "HDEL {t}K 9"}, "RENAMENX {t}K to", ":1", 0, "to", ":0"},
-		"stream": {[]string{"XGROUP CREATE {t}K g 1000", "XREADGROUP GROUP g ann COUNT 20 STREAMS {t}K >"}, "RENAME {t}K to", "+OK", 0, "to", ":0"},
+		"stream": {[]string{"XGROUP CREATE {t}K g 1000", "XREADGROUP GROUP g ann COUNT 20 STREAMS {t}K >", "SETBIT to 140000 1"}, "RENAME {t}K to", "+OK", 0, "to", ":0"},
 	} {
 		for _, at := range []string{"n1", "n4"} {
 			bubbleWithMemory(t, 4, copyMemory, func(rig *rig) {

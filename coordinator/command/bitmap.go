@@ -38,15 +38,27 @@ func (tx *Tx) joinPages() {
 	if !ok || tx.winner.Value != nil {
 		return
 	}
-	if pages.IsComplete() {
-		tx.winner.Value = pages.Read(0, pages.Len())
-	} else if tx.cell.IsHead() {
+	if tx.winner.Value, ok = pages.Value(); !ok && tx.cell.IsHead() {
 		tx.Fail(errPagesNotLoaded)
 	}
 }
 
 // Strings returns the key's cell for a reader of its siblings: see [version.Cell.Joined].
 func (tx *Tx) Strings() *version.Cell { return tx.cell.Joined(tx.Now, nil) }
+
+// hasPagesAmongSiblings reports whether DGET shows a bitmap and another value.
+func (tx *Tx) hasPagesAmongSiblings() bool {
+	_, ok := tx.cell.Pages(tx.Now)
+	return ok && len(tx.cell.Versions) > 1 && len(tx.Strings().Siblings(tx.Now)) > 1
+}
+
+// IsSeenBy is [version.Cell.IsSeenBy]. It loads the pages of a bitmap if only they can tell.
+func (tx *Tx) IsSeenBy(x *version.Context) bool {
+	if tx.cell.IsPaged() && !tx.cell.IsSeenBy(x) {
+		tx.Load(version.Projection{})
+	}
+	return tx.err == nil && tx.cell.IsSeenBy(x)
+}
 
 // PatchByte is Patch for one byte, whose bits are ORed with those of concurrent calls. It stores a long string in pages once
 // all members can. The command needs the byte's [PageProjection]. If that is also Counted, grows is exact. Otherwise it

@@ -79,6 +79,8 @@ type Command struct {
 	OneElementArity int
 	// Replaces names the key that a multi-key command overwrites. Only its head is loaded.
 	Replaces Target
+	// ReadsStrings marks a multi-key command that needs only the values of strings, and no causal context.
+	ReadsStrings bool
 	// CopiesKey marks a command that copies all of a key, which may take long.
 	CopiesKey bool
 	// KeepsSource marks such a command that does not delete the key which it has copied.

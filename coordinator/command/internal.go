@@ -21,6 +21,7 @@ const (
 	// Steps of cross-slot commands (crossslot.go, partialcopy.go, slice.go).
 	Cell      = "dynaring.cell"
 	Summary   = "dynaring.outline"
+	String    = "dynaring.string"
 	Probe     = "dynaring.probe"
 	Select    = "dynaring.select"
 	ReadSlice = "dynaring.slice"
@@ -65,6 +66,10 @@ var internalCommands = []Command{
 	{
 		Spec: spec.Spec{Name: Summary, Arity: 2}, Internal: true,
 		Needs: headFirst, NeedsBytes: NoBytes, ReadsSlotTogether: true, Handler: summaryOf,
+	},
+	{
+		Spec: spec.Spec{Name: String, Arity: 2}, Internal: true,
+		ReadsSlotTogether: true, Handler: stringOf,
 	},
 	{
 		Spec: spec.Spec{Name: Probe, Arity: -4}, Internal: true,

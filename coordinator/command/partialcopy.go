@@ -4,20 +4,22 @@ import (
 	"bytes"
 	"cmp"
 
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/hlc"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
-// This file lets a [CrossSlot] command copy only what it needs of large keys, with three
+// This file lets a [CrossSlot] command copy only what it needs of large keys, with four
 // internal commands:
 //
 //	Summary  for a key that is only replaced or tested, or whose size decides what is loaded
+//	String   for the value of a string, which is cheaper to copy than the pages of a bitmap
 //	Probe    for some members of a set or sorted set (operands.go)
 //	Select   runs ZRANGESTORE or a GEO search at the source key, and returns the members to store
 //
 // Summary and Probe answer either as Cell does, or with an array that holds a summary: the
-// cell without its values and fields.
+// cell without its values and fields. So does String, but its summary of a string has the value.
 
 // maxSummaryBytes is the size up to which Summary answers the whole cell, which saves a second read.
 const maxSummaryBytes = 64 << 10
@@ -44,6 +46,8 @@ func (a *CrossSlot) firstRead(key int) [][]byte {
 	switch {
 	case c.Limited:
 		name = Summary
+	case c.ReadsStrings && c.Env.Upgraded(peer.VersionPagedBitmaps):
+		name = String
 	case len(a.keys) == 1 || key == replaced && alsoRead:
 	case key == a.sourceKey(c.Command):
 		return append([][]byte{[]byte(Select), a.keys[key].Key}, c.Args...)
@@ -107,6 +111,27 @@ func summaryOf(tx *Tx, c *Call) Reply {
 
 func (tx *Tx) summary() Reply { return Array(Bulk(tx.cell.Summarize().Bytes())) }
 
+// stringOf handles [String].
+func stringOf(tx *Tx, c *Call) Reply {
+	switch kind, exists := tx.Kind(); {
+	case !exists || !tx.cell.IsHead():
+		return cellOf(tx, c)
+	case kind != version.String:
+		return tx.summary()
+	}
+	value, _ := tx.Get()
+	plain, _, _, err := (*version.Cell)(nil).Put(tx.mintOfCopy(), version.Write{Value: value, Expiry: tx.Expiry()})
+	if err != nil {
+		return tx.Fail(err)
+	}
+	return Array(Bulk(plain.Bytes()))
+}
+
+// mintOfCopy returns the Mint of a cell that only carries values to a handler, and is never merged.
+func (tx *Tx) mintOfCopy() version.Mint {
+	return version.Mint{Actor: vclock.Actor{ID: 1}, Time: hlc.TimestampAt(tx.Now), Now: tx.Now}
+}
+
 // parseProbe checks the arguments of Probe: a key, its kind, and member names.
 func parseProbe(c *Call) error {
 	if k := c.Args[2]; len(k) != 1 || version.Kind(k[0]) != version.Set && version.Kind(k[0]) != version.SortedSet {
@@ -135,7 +160,7 @@ func probe(tx *Tx, c *Call) Reply {
 	if len(e.Changes) == 0 {
 		return Reply{}
 	}
-	found, _, _, err := (*version.Cell)(nil).Edit(version.Mint{Actor: vclock.Actor{ID: 1}, Time: hlc.TimestampAt(tx.Now), Now: tx.Now}, e)
+	found, _, _, err := (*version.Cell)(nil).Edit(tx.mintOfCopy(), e)
 	if err != nil {
 		return tx.Fail(err)
 	}

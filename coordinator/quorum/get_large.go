@@ -113,7 +113,7 @@ const statusAskAgain = wire.Diverged + 1
 // canAskForFields reports whether a peer can send what the command needs of a collection: the fields
 // that it names, or all of them. These would not help a command on a part of a large local collection.
 func (it *readItem) canAskForFields() bool {
-	return len(it.Projection.Names) > 0 || it.Projection.IsWhole() || !it.local.IsHead()
+	return len(it.Projection.Names) > 0 || it.Projection.SelectsAllOf(it.local) || !it.local.IsHead()
 }
 
 // fetched is the outcome of a fetch.

@@ -33,7 +33,7 @@ func (d *reader) readLocal() {
 		if it.needsNoPeer {
 			continue
 		}
-		if size += len(it.local.Bytes()); it.MayDefer {
+		if size += len(it.local.Bytes()) + it.local.JoinedBytes(); it.MayDefer {
 			longest = max(longest, it.local.OmittedBytes()) // a peer's further ones are deferred
 		} else {
 			size += it.local.OmittedBytes()
@@ -93,7 +93,7 @@ func (d *reader) readLarge() {
 	var large []*readItem
 	for n := range d.items {
 		if it := &d.items[n]; it.Projection.Limit == 0 && it.Projection.IsWhole() && it.isUnread() {
-			head, err := d.q.replica.GetProjection(it.Key, version.Projection{Head: true})
+			head, err := d.q.replica.Head(it.Key)
 			if err == nil && head.IsHead() && head.FieldExpiries().Fields == 0 { // else it may be postponed
 				large = append(large, it)
 			}

@@ -9,12 +9,13 @@ import (
 // This file caches the fields that walks through large collections have decoded. Runs need no gate: each
 // carries the digest of its collection, and is valid only in that state. So no write has to know of them.
 
-// Run is consecutive fields of a large collection. It is immutable once it is cached.
+// Run is consecutive fields of a large collection, or the bytes of consecutive pages of a bitmap. It is immutable once it is cached.
 type Run struct {
 	State    uint64 // the collection's digest
 	Fields   []version.Field
 	Sizes    []int32 // of the values of the fields' rows
 	Complete bool    // the walk has met the end of its range
+	Joined   []byte  // of a bitmap, in place of the fields
 }
 
 // walksPerShard is how many recent walks a shard remembers.
@@ -62,7 +63,7 @@ func (r *Run) cost() int {
 	if r == nil {
 		return 0
 	}
-	cost := int(unsafe.Sizeof(*r)) + sliceBytes(r.Fields) + sliceBytes(r.Sizes)
+	cost := int(unsafe.Sizeof(*r)) + sliceBytes(r.Fields) + sliceBytes(r.Sizes) + cap(r.Joined)
 	for i := range r.Fields {
 		f := &r.Fields[i]
 		cost += int(r.Sizes[i]) + sliceBytes(f.Live) + sliceBytes(f.Contributions)

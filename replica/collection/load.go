@@ -20,7 +20,8 @@ type Loader struct {
 	Changes *Changes // uncommitted writes on top of Rows; nil: none
 	Indexes *Indexes
 	Knobs   *knobs.Knobs
-	Now     int64 // Unix ms
+	Now     int64        // Unix ms
+	Joins   *cache.Cache // keeps the bytes that have been joined of a bitmap's pages; nil: nothing does
 
 	Bookmarks *Bookmarks // of the lane's group; nil: none are kept
 
@@ -59,7 +60,7 @@ const (
 	byDryRun             // the stream fields that a dry run of the command reads
 	byIndex              // list elements by index or by value
 	byCursor             // a page of fields from a cursor on
-	byBytes              // the pages of a bitmap that hold some bytes
+	byBytes              // some bytes of a bitmap, or its length
 	allRows              // all fields
 	byName               // named fields
 )

@@ -64,10 +64,15 @@ func ReadCell(from RangeScanner, row []byte) (cell *version.Cell, err error) {
 
 // DecodeField returns a copy of the field in a row. Its arguments are those of a [storage.Visit].
 func DecodeField(row, value []byte, damaged error) (version.Field, error) {
+	return decodeInPlace(row, slices.Clone(value), damaged)
+}
+
+// decodeInPlace is DecodeField without the copy: the field is valid as long as value is.
+func decodeInPlace(row, value []byte, damaged error) (version.Field, error) {
 	if damaged != nil {
 		return version.Field{}, damaged
 	}
-	f, err := version.DecodeField(slices.Clone(value))
+	f, err := version.DecodeField(value)
 	if err != nil {
 		return f, storage.DamagedRow(row, len(value), err.Error())
 	}

@@ -109,13 +109,8 @@ func (s *Snapshot) LoadField(f *version.Field) *version.Field {
 func (s *Snapshot) Walk(from, to []byte, back bool, fn func(*version.Field) bool) {
 	var f version.Field
 	s.recordError(s.walkPaged(s.l.rowAt(from), s.l.rowAt(to), back, func(row, value []byte, damaged error) (_ bool, err error) {
-		if damaged != nil {
-			return false, damaged
-		}
-		if f, err = version.DecodeField(value); err != nil {
-			return false, storage.DamagedRow(row, len(value), err.Error())
-		}
-		return fn(&f), nil
+		f, err = decodeInPlace(row, value, damaged)
+		return err == nil && fn(&f), err
 	}))
 }
 

@@ -11,5 +11,5 @@ const (
 	VersionSlices            Version = 11 // the internal command dynaring.slice
 	VersionKeyLists          Version = 11 // KindKeys
 	VersionShippedScans      Version = 11 // a shipped script may read the keyspace, because its coordinator checks for that
-	VersionPagedBitmaps      Version = 11 // cells of the kind version.Bitmap
+	VersionPagedBitmaps      Version = 11 // cells of the kind version.Bitmap, and the internal command dynaring.string
 )

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"iter"
 	"slices"
 
 	"github.com/dynaring/dynaring/storage/version/hlc"
@@ -84,8 +85,36 @@ func (c *Cell) pagesBeside(union *Version) *Version {
 	return c.newestBitmap()
 }
 
-// IsComplete reports whether all pages are loaded.
-func (p Pages) IsComplete() bool { return p.view.Loaded().Len() >= p.view.Len() }
+// Substring is consecutive bytes of a bitmap. They may be shared, and must not be changed.
+type Substring struct {
+	Bytes  []byte
+	Offset int // of Bytes in the string
+	Length int // of the whole string
+}
+
+// Select returns the wanted bytes. A head has either their pages and the last one, or the result of the same selection.
+func (p Pages) Select(wanted ByteRange) Substring {
+	if p.view.result != nil {
+		return p.view.result.Substring
+	}
+	length := p.Len()
+	from, to := wanted.Of(length)
+	return Substring{p.read(from, to), from, length}
+}
+
+// Value returns the whole string. ok is false if only a part of it is loaded.
+func (p Pages) Value() (value []byte, ok bool) {
+	if p.view.result == nil && p.view.Loaded().Len() < p.view.Len() {
+		return nil, false
+	}
+	if s := p.Select(nil); len(s.Bytes) == s.Length {
+		return s.Bytes, true
+	}
+	return nil, false
+}
+
+// HasUnions reports whether plain siblings add to the pages. They can expire before the pages do.
+func (p Pages) HasUnions() bool { return len(p.unions) > 0 }
 
 // Len returns the length of the string. The last page that it shows must be loaded.
 func (p Pages) Len() (n int) {
@@ -108,26 +137,49 @@ func (p Pages) endOf(page *Field) (end int) {
 	return end
 }
 
-// Read returns a copy of the bytes [from, to), whose pages must be loaded.
-func (p Pages) Read(from, to int) []byte {
-	out, fields := make([]byte, to-from), p.view.fields
-	first, _ := search(fields, new(newField(Bitmap, PageName(from))))
-	for i := first; i < len(fields) && offsetOfPage(fields[i].Name[1:]) < to; i++ {
-		for j := range fields[i].Live {
-			if v := &fields[i].Live[j]; p.view.visibility().shows(v) {
-				orInto(out, v.Value, offsetOfPage(fields[i].Name[1:])-from)
+// Join returns the bytes [from, to), given their pages. It keeps no page, so a page may alias a buffer of the store.
+func (p Pages) Join(from, to int, pages iter.Seq[*Field]) []byte {
+	out := make([]byte, to-from)
+	for page := range pages {
+		isBlank := true
+		for i := range page.Live {
+			v := &page.Live[i]
+			switch dst, src := overlap(out, v.Value, offsetOfPage(page.Name[1:])-from); {
+			case !p.view.visibility().shows(v):
+			case isBlank:
+				copy(dst, src)
+				isBlank = false
+			default:
+				orInto(dst, src)
 			}
 		}
 	}
 	for _, value := range p.unions {
-		orInto(out, value, -from)
+		orInto(overlap(out, value, -from))
 	}
 	return out
 }
 
-// orInto ORs into dst what overlaps it of src, which begins at an offset in dst that may be negative.
-func orInto(dst, src []byte, at int) {
-	dst, src = dst[min(max(at, 0), len(dst)):], src[min(max(-at, 0), len(src)):]
+// read is Join for pages that are loaded.
+func (p Pages) read(from, to int) []byte {
+	fields := p.view.fields
+	first, _ := search(fields, new(newField(Bitmap, PageName(from))))
+	return p.Join(from, to, func(yield func(*Field) bool) {
+		for i := first; i < len(fields) && offsetOfPage(fields[i].Name[1:]) < to; i++ {
+			if !yield(&fields[i]) {
+				return
+			}
+		}
+	})
+}
+
+// overlap returns dst and src from their first common byte on. src begins at an offset in dst that may be negative.
+func overlap(dst, src []byte, at int) (_, _ []byte) {
+	return dst[min(max(at, 0), len(dst)):], src[min(max(-at, 0), len(src)):]
+}
+
+// orInto is like copy, but ORs the bytes.
+func orInto(dst, src []byte) {
 	for ; len(dst) >= 8 && len(src) >= 8; dst, src = dst[8:], src[8:] {
 		binary.NativeEndian.PutUint64(dst, binary.NativeEndian.Uint64(dst)|binary.NativeEndian.Uint64(src))
 	}
@@ -147,7 +199,7 @@ func (p Pages) Page(offset int) FieldChange {
 	for _, value := range p.unions {
 		to = max(to, len(value))
 	}
-	return FieldChange{Name: name, Value: p.Read(from, min(to, from+BitmapPageBytes))}
+	return FieldChange{Name: name, Value: p.read(from, min(to, from+BitmapPageBytes))}
 }
 
 // Paginate returns the changes that store a plain string in pages. The last of them is its [Pages.Page] at an offset.
@@ -181,8 +233,17 @@ func (c *Cell) replacesUnions(e *Edit, now int64) bool {
 		return false
 	}
 	pages, ok := c.Pages(now)
-	return ok && len(pages.unions) > 0
+	return ok && pages.HasUnions()
 }
+
+// hasPagesBeyond reports whether a whole cell has a version of a page that a context has not seen.
+func (c *Cell) hasPagesBeyond(x *Context) bool {
+	isUnseen := func(v FieldVersion) bool { return !x.has(v.Dot) }
+	return slices.ContainsFunc(c.storedPages(), func(page Field) bool { return slices.ContainsFunc(page.Live, isUnseen) })
+}
+
+// storedPages returns the pages of a whole cell, also the hidden ones.
+func (c *Cell) storedPages() []Field { return ofKind(Span{}.Of(c.fields()), Bitmap) }
 
 // rank returns the timestamp by which a version wins against its siblings.
 func (v *Version) rank() hlc.Timestamp {
@@ -209,9 +270,9 @@ func (c *Cell) Joined(now int64, rows Source) *Cell {
 			pages.view.fields = append(pages.view.fields, *page)
 			return true
 		})
-	}
-	if rows != nil || pages.IsComplete() {
-		joined.Value = pages.Read(0, pages.Len())
+		joined.Value = pages.read(0, pages.Len())
+	} else {
+		joined.Value, _ = pages.Value()
 	}
 	var versions []Version
 	for _, v := range c.Versions {
@@ -228,11 +289,18 @@ func (c *Cell) Joined(now int64, rows Source) *Cell {
 	return NewCell(append(versions, joined), slices.Clone(c.Contributions))
 }
 
-// joinedBytes returns about how long a string the pages of a whole cell make.
-func (c *Cell) joinedBytes() int {
-	pages := ofKind(Span{}.Of(c.fields()), Bitmap)
-	if len(pages) == 0 {
+// JoinedBytes returns about how long a string a reader makes of the cell's pages. That can be far more than they hold.
+func (c *Cell) JoinedBytes() int {
+	switch {
+	case !c.IsCollection():
+		return 0
+	case c.result != nil:
+		return len(c.result.Substring.Bytes)
+	case c.IsHead():
 		return 0
 	}
-	return offsetOfPage(pages[len(pages)-1].Name[1:])
+	if pages := c.storedPages(); len(pages) > 0 {
+		return offsetOfPage(pages[len(pages)-1].Name[1:])
+	}
+	return 0
 }

@@ -161,7 +161,7 @@ func (c *Cell) setValue(initial *Version) *Version {
 			set = v
 		}
 	}
-	if set == nil || set.Flags != 0 || set.expired(initial.Time.Millis()) || set.Time < initial.Past.Latest() {
+	if set == nil || set.Kind().Type() != String || c.endOf(set) <= initial.Time.Millis() || set.Time < initial.Past.Latest() {
 		return initial
 	}
 	return set

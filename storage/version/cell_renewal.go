@@ -14,7 +14,7 @@ import (
 // Renew gives all live siblings of a string an expiry, in Unix ms; 0: none. The key must exist. Results
 // and errors are those of [Cell.Put]. With bare, the delta has no value.
 //
-// c is whole, or a head unless [Head.NeedsAll], or with bare an outline.
+// c is whole, or a head unless [Head.NeedsAll], or with bare an outline. It is whole if a bitmap is among the siblings.
 func (c *Cell) Renew(m Mint, expiry int64, bare bool) (next *Cell, delta Mergeable, dot vclock.Dot, err error) {
 	var renewals []Version
 	for _, v := range c.Versions {
@@ -34,10 +34,12 @@ func (c *Cell) Renew(m Mint, expiry int64, bare bool) (next *Cell, delta Mergeab
 	next = c.Apply(delta)
 	switch whole, isWhole := next.AsMergeable(); {
 	case c.HasFields():
-		// The string hides a collection that would outlive it.
+		// The string hides a collection that would outlive it, or has a bitmap as a sibling.
 		// The new version takes the old timestamp, so that concurrent writes win against it.
+		strings := c.Joined(m.Now, nil)
+		winner = strings.asRead(winner, m.Now)
 		m.Time = cmp.Or(winner.Version.Time, m.Time)
-		siblings := c.Carry(winner, m.Now)
+		siblings := strings.Carry(winner, m.Now)
 		for i := range siblings {
 			siblings[i].Expiry = expiry
 		}
@@ -46,6 +48,23 @@ func (c *Cell) Renew(m Mint, expiry int64, bare bool) (next *Cell, delta Mergeab
 		delta = whole
 	}
 	return next, delta, winner.Version.Dot, nil
+}
+
+// asRead returns the sibling with the dot of winner, at the Unix time now, in ms. Its value has the bits of all siblings that are ORed with it.
+func (c *Cell) asRead(winner Sibling, now int64) Sibling {
+	var parts Pages
+	for _, s := range c.Siblings(now) {
+		if s.Version.Dot == winner.Version.Dot {
+			winner = s
+		}
+		if s.Version.Rule == BitUnion && s.Version.isPartOf(winner.Version) {
+			parts.unions = append(parts.unions, s.Value)
+		}
+	}
+	if len(parts.unions) > 1 {
+		winner.Value, _ = parts.Value()
+	}
+	return winner
 }
 
 // FreeValues returns the delta that ends a string and drops its values. Unlike a tombstone, it loses

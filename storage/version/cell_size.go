@@ -58,21 +58,20 @@ func (c *Collection) visibleBytes(k Kind) int {
 // the field's name and value.
 const FieldOverhead = 256
 
-// Footprint estimates the cell's memory, including a head's loaded fields. It also has the string that a
-// reader makes of a bitmap, which can be far longer than the pages.
+// Footprint estimates the cell's memory, including a head's loaded fields, and its [Cell.JoinedBytes].
 func (c *Cell) Footprint() int {
-	n := len(c.Bytes())
+	n := len(c.Bytes()) + c.JoinedBytes()
 	if c.IsExcerpt() {
 		n += len(c.Versions[0].Value)
 	}
 	if !c.IsHead() {
-		return n + c.joinedBytes()
+		return n
 	}
 	for i := range c.loaded {
 		n += FieldOverhead + c.loaded[i].size()
 	}
 	if c.result != nil {
-		n += c.result.JoinedBytes + footprintOf(c.result.Members)
+		n += footprintOf(c.result.Members)
 		for i := range c.result.Ranges {
 			n += footprintOf(c.result.Ranges[i].Members)
 		}

@@ -48,7 +48,9 @@ func (c *Cell) Put(m Mint, w Write) (next *Cell, delta Mergeable, dot vclock.Dot
 		v.Past = c.truncatePast(seen.Past, m)
 		delta = Mergeable{newSingle(v)}
 	} else {
-		v.Past = seen.Past.DropOldTimes()
+		if v.Past = seen.Past.DropOldTimes(); w.Context != nil && c.hasPagesBeyond(&seen) {
+			seen.Missing = v.Past // the bitmap stays as a sibling, and so must all its pages
+		}
 		delta = Mergeable{c.replaceCollection(m, v, seen.Missing, w)}
 	}
 	if len(w.Siblings) > 1 {

@@ -5,9 +5,15 @@ import "slices"
 // This file has the condition of a conditional write: its client has seen every write that the key or field holds. The
 // context of a reader of the same cell always meets it. A change of an expiry is no conflict (invariant: expiry is no write).
 
-// IsSeenBy reports whether a context has seen all versions of the key, dead ones too, and all increments. c may have any form.
+// IsSeenBy reports whether a context has seen all versions of the key, dead ones too, and all increments. c may have any form,
+// but only the pages of a bitmap tell that its version has merely changed the expiry.
 func (c *Cell) IsSeenBy(x *Context) bool {
-	isUnseen := func(v Version) bool { return !v.isBareRenewal() && !x.Past.Contains(v.Dot) }
+	isUnseen := func(v Version) bool {
+		if v.isBareRenewal() || x.Past.Contains(v.Dot) {
+			return false
+		}
+		return v.Kind() != Bitmap || c.rowSet > 0 || c.hasPagesBeyond(x)
+	}
 	if slices.ContainsFunc(c.Versions, isUnseen) || !x.hasIncrements(c.Context().Seen) {
 		return false
 	}

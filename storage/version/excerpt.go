@@ -11,6 +11,17 @@ const PageBytes = 16 << 10
 // ByteRange returns which bytes [from, to) a command needs of a string of some length.
 type ByteRange func(length int) (from, to int)
 
+// Of returns the bytes [from, to) that the range selects of a string of some length. A nil range selects all.
+func (r ByteRange) Of(length int) (from, to int) {
+	if r == nil {
+		return 0, length
+	}
+	if from, to = r(length); from >= min(to, length) {
+		return 0, 0
+	}
+	return from, min(to, length)
+}
+
 // NoBytes is the ByteRange of a command that needs at most the length of a string.
 func NoBytes(int) (from, to int) { return 0, 0 }
 

@@ -23,7 +23,7 @@ type Projection struct {
 	// Lazy, with Head, means that the command decides from the head what else to load. A
 	// collection that is not split is loaded whole.
 	Lazy bool
-	// Bytes selects bytes of a string, so the cell may be an excerpt, or a head with some pages; nil: all bytes.
+	// Bytes selects bytes of a string, so the cell may be an excerpt, or a head with a [Substring]; nil: all bytes.
 	Bytes ByteRange
 	// Blind, with NoBytes, does not even select a string's length, which may depend on the values of its siblings.
 	Blind bool
@@ -89,17 +89,6 @@ func (p Projection) IsWhole() bool {
 // SelectsAllOf reports whether p selects all fields of a cell.
 func (p Projection) SelectsAllOf(c *Cell) bool {
 	return p.IsWhole() || p.Head && p.Bytes == nil && c.IsPaged()
-}
-
-// BytesOf returns the bytes [from, to) that p selects of a string of some length.
-func (p Projection) BytesOf(length int) (from, to int) {
-	if p.Bytes == nil {
-		return 0, length
-	}
-	if from, to = p.Bytes(length); from >= min(to, length) {
-		return 0, 0
-	}
-	return from, min(to, length)
 }
 
 // AffectedBy reports whether merging writes may change what p selects.

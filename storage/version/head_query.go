@@ -81,7 +81,7 @@ type QueryResult struct {
 	Counts        map[string][]KeyCount  // of the indexes that Projection.DryRun has counted, by their IDs
 	Cardinalities map[string]Cardinality // likewise
 
-	JoinedBytes int // how much of a bitmap the projection selects
+	Substring Substring // of a bitmap: what Projection.Bytes selects
 }
 
 // KeyCount says how many fields have one key of an index, and names the first and the last of them.

@@ -109,6 +109,7 @@ func TestBitmapBesideOtherWrites(t *testing.T) {
 		{paged, "SETBIT k 1 0", "SETBIT k 2 1", "GETBIT k 1", ":1"},
 		{"SET k @", "SET k v", "SETBIT k 200000 1", "BITCOUNT k", ":2"},
 		{"SET k @", "SETBIT k 200000 1", "SET k v", "GET k", "$1 v"},
+		{"", "SETBIT k 200000 1", "INCR k", "BITCOUNT k; STRLEN k", ":1 :25001"},
 		{"", "SETBIT k 200000 1; PEXPIRE k 10", "SETBIT k 1 1", "GET k", "$1 @"},
 	} {
 		base := newKey(t, 100, 1<<20).after(0, 1000, c.start)
@@ -133,5 +134,17 @@ func TestPagesNeedAllMembers(t *testing.T) {
 	}
 	if k.script("SETBIT k 200000 1"); !k.cell.IsPaged() || gate.required != peer.VersionPagedBitmaps {
 		t.Errorf("after the upgrade, the key is a %d, and version %d is required", k.cell.Kind(), gate.required)
+	}
+}
+
+// EXPIRE rewrites a string that hides a collection, and has to take the bits of all siblings along.
+func TestExpireKeepsConcurrentBits(t *testing.T) {
+	t.Parallel()
+	empty := newKey(t, 100, 1<<20)
+	k := empty.after(0, 1000, "HSET k f v")
+	k.cell = celltest.Merge(k.cell, empty.after(1, 1100, "SETBIT k 0 1").cell)
+	k.cell, k.now = celltest.Merge(k.cell, empty.after(2, 1200, "SETBIT k 9 1").cell), 2000
+	if k.script("EXPIRE k 900"); k.text("BITCOUNT", "k") != ":2\r\n" {
+		t.Errorf("BITCOUNT is %q", k.text("BITCOUNT", "k"))
 	}
 }

@@ -19,7 +19,7 @@ func keyContext(tx *command.Tx, c *command.Call) (_ *version.Context, ok bool) {
 		return c.Context, true
 	}
 	exists := tx.Exists() || len(stringSiblings(tx)) > 0
-	if exists != expectsValue(c) || exists && !tx.Cell().IsSeenBy(c.Context) {
+	if exists != expectsValue(c) || exists && !tx.IsSeenBy(c.Context) {
 		return nil, false
 	}
 	return new(c.Context.Union(tx.Cell().Context())), true

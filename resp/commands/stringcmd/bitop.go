@@ -15,7 +15,7 @@ var bitOpCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(2, "OW update"), spec.KeyRange(3, -1, 1, "RO access")},
 			Summary: "Combine strings bit by bit", Cost: spec.ValueSize,
 		},
-		Class: command.RMW, Parse: parseBitOp, MultiHandler: bitOp, Event: command.EventNamed("set"),
+		Class: command.RMW, Parse: parseBitOp, MultiHandler: bitOp, ReadsStrings: true, Event: command.EventNamed("set"),
 	},
 }
 

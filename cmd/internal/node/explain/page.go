@@ -154,8 +154,8 @@ func (e *Explainer) localPage(q pageRequest) (page, error) {
 // if the cell has no such value.
 func pageOfCell(cell *version.Cell, q pageRequest, now int64) (_ page, ok bool) {
 	if pages, ok := cell.Pages(now); ok && cell.Kind() == version.Bitmap && q.Dot.IsZero() {
-		from, to := q.bytesOf(pages.Len())
-		return pageOfString(pages.Read(from, to), from, pages.Len(), q.Cursor), true
+		s := pages.Select(q.bytesOf)
+		return pageOfString(s.Bytes, s.Offset, s.Length, q.Cursor), true
 	}
 	if view, alive := cell.View(now); alive && q.Dot.IsZero() {
 		if view.Kind == version.SortedSet {

@@ -33,6 +33,7 @@ func inPersistRun(t *testing.T, nodes int, test func(r *persistRun)) {
 		}
 		for i, write := range [][]string{
 			{"HSET", "f", "1", "g", "2"}, {"HINCRBY", "n", "7"}, {"SADD", "a"}, {"RPUSH", "a", "b"}, {"ZADD", "1", "m"}, {"XADD", "1", "f", "v"},
+			{"SETBIT", "140000", "1"}, // in pages
 			append([]string{"RPUSH"}, large("%030d")...), append([]string{"ZADD"}, large("%d %040[1]d")...),
 		} {
 			key := fmt.Sprint("{cart}", i)

@@ -35,6 +35,7 @@ func TestListOnAnExpiredKey(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		for _, create := range [][]string{
 			{"XADD", "stream", "*", "f", "v"}, {"RPUSH", "list", "v"}, {"ZADD", "zset", "1", "v"}, {"HSET", "hash", "f", "v"}, {"SADD", "set", "v"},
+			{"SETBIT", "bitmap", "140000", "1"},
 		} {
 			key := create[1]
 			must("n1", create...)
