@@ -54,10 +54,10 @@ Sentinel clients find a node at %s:
   %s SENTINEL GET-MASTER-ADDR-BY-NAME %s
 `, strings.Join(sentinels, ", "), client(sentinels[0]), cli.ShellQuote(first.SentinelNames[0]))
 	fmt.Fprintf(&b, `
-Open the console: %s
-Check the status: %s cluster status -a %s
-Follow the logs:  tail -f %s
-Add a node:       %s
+Open the console:  %s
+Check the status:  %s cluster status -a %s
+Follow the logs:   tail -f %s
+Add a node:        %s
 Ctrl-C stops the cluster.
 
 `, console.URL(first.HTTPAddr, first.HTTPAuth && o.tls), os.Args[0], first.MainAddr()+ourFlags, cli.ShellQuote(filepath.Join(o.dir, first.Name+".log")), o.child(added).manualCommand)
