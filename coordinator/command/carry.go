@@ -21,7 +21,7 @@ func (tx *Tx) Carry() version.Carried {
 		return tx.cell.Carry(tx.winner, tx.Now)
 	}
 	strings := tx.Strings()
-	winner, _ := Winner(strings, tx.Now)
+	winner, _ := strings.Shown(tx.Now)
 	return strings.Carry(winner, tx.Now)
 }
 

@@ -37,7 +37,7 @@ func (c *Cell) Renew(m Mint, expiry int64, bare bool) (next *Cell, delta Mergeab
 		// The string hides a collection that would outlive it, or has a bitmap as a sibling.
 		// The new version takes the old timestamp, so that concurrent writes win against it.
 		strings := c.Joined(m.Now, nil)
-		winner = strings.asRead(winner, m.Now)
+		winner, _ = strings.Shown(m.Now)
 		m.Time = cmp.Or(winner.Version.Time, m.Time)
 		siblings := strings.Carry(winner, m.Now)
 		for i := range siblings {
@@ -48,23 +48,6 @@ func (c *Cell) Renew(m Mint, expiry int64, bare bool) (next *Cell, delta Mergeab
 		delta = whole
 	}
 	return next, delta, winner.Version.Dot, nil
-}
-
-// asRead returns the sibling with the dot of winner, at the Unix time now, in ms. Its value has the bits of all siblings that are ORed with it.
-func (c *Cell) asRead(winner Sibling, now int64) Sibling {
-	var parts Pages
-	for _, s := range c.Siblings(now) {
-		if s.Version.Dot == winner.Version.Dot {
-			winner = s
-		}
-		if s.Version.Rule == BitUnion && s.Version.isPartOf(winner.Version) {
-			parts.unions = append(parts.unions, s.Value)
-		}
-	}
-	if len(parts.unions) > 1 {
-		winner.Value, _ = parts.Value()
-	}
-	return winner
 }
 
 // FreeValues returns the delta that ends a string and drops its values. Unlike a tombstone, it loses

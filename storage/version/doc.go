@@ -50,6 +50,7 @@
 //	version_context.go    what a reader has seen, and its write replaces
 //	cell.go               the state of a key; cell_new.go builds it, and form.go has its forms
 //	cell_read.go          the paper's get: [Cell.Siblings], and [Cell.Winner] for plain reads
+//	cell_union.go         [Cell.Shown]: concurrent bitmaps and HyperLogLogs are read as their union
 //	cell_write.go         the paper's put: [Cell.Put]
 //	cell_merge.go         [Merge]
 //	cell_*.go             expiry, tombstones, compaction, comparisons, sizes, and the layout in memory

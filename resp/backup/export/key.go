@@ -103,7 +103,7 @@ func (g *merger) writeCell(key rdbfile.Key, cell *version.Cell) error {
 		key.Expiry = view.Expiry()
 		return g.out.WriteKey(key, datatype.DumpWithSiblings(view, g.now))
 	}
-	winner, ok := command.Winner(cell, g.now)
+	winner, ok := cell.Shown(g.now)
 	switch siblings := cell.Carry(winner, g.now); {
 	case ok && winner.Version.Kind() != version.String:
 		return nil

@@ -148,3 +148,15 @@ func TestExpireKeepsConcurrentBits(t *testing.T) {
 		t.Errorf("BITCOUNT is %q", k.text("BITCOUNT", "k"))
 	}
 }
+
+// The same holds for the elements of concurrent HyperLogLogs.
+func TestExpireKeepsConcurrentElements(t *testing.T) {
+	t.Parallel()
+	empty := newKey(t, 100, 1<<20)
+	k := empty.after(0, 1000, "HSET k f v")
+	k.cell = celltest.Merge(k.cell, empty.after(1, 1100, "PFADD k a").cell)
+	k.cell, k.now = celltest.Merge(k.cell, empty.after(2, 1200, "PFADD k b").cell), 2000
+	if k.script("EXPIRE k 900"); k.text("PFADD", "k", "a", "b") != ":0\r\n" {
+		t.Error("an element is lost")
+	}
+}

@@ -149,12 +149,12 @@ var lines = [][]string{
 
 	// Storage.
 	{"storage/atomicfile"},
-	{"storage/hyperloglog", "storage/rdb/rdbfile", "storage/stream"},
+	{"storage/rdb/rdbfile", "storage/stream"},
 	{"storage/rdb"},
 	{"storage"},
 	{"storage/rowkey", "storage/version/celltest"},
 	{"storage/storagetest", "storage/version"},
-	{"storage/version/vclock", "storage/version/zset"},
+	{"storage/hyperloglog", "storage/version/vclock", "storage/version/zset"},
 	{
 		"storage/bytesize", "storage/cleanstop", "storage/codec", "storage/fulldisk", "storage/histogram", "storage/inventory",
 		"storage/listpos", "storage/version/hlc", "storage/version/sorted", "storage/writeback",

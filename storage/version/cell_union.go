@@ -1,17 +1,14 @@
-package command
+package version
 
-import (
-	"github.com/dynaring/dynaring/storage/hyperloglog"
-	"github.com/dynaring/dynaring/storage/version"
-)
+import "github.com/dynaring/dynaring/storage/hyperloglog"
 
-// Winner returns the sibling that plain reads see: the newest (last writer wins). If that is a bitmap or a
-// HyperLogLog, the siblings of the same sort are merged into it, so that concurrent additions all count.
-func Winner(c *version.Cell, now int64) (version.Sibling, bool) {
+// Shown is [Cell.Winner] with the value that plain reads see. If that is a bitmap or a HyperLogLog, the siblings of the same
+// sort are merged into it, so that concurrent additions all count.
+func (c *Cell) Shown(now int64) (Sibling, bool) {
 	s, ok := c.Winner(now)
 	switch {
 	case !ok || len(c.Versions) == 1:
-	case s.Version.Rule == version.BitUnion:
+	case s.Version.Rule == BitUnion:
 		s.Value = unionOfBitmaps(s, c.Siblings(now))
 	case hyperloglog.Is(s.Value):
 		s.Value = unionOfSketches(s, c.Siblings(now))
@@ -19,23 +16,21 @@ func Winner(c *version.Cell, now int64) (version.Sibling, bool) {
 	return s, ok
 }
 
-func unionOfBitmaps(winner version.Sibling, siblings []version.Sibling) []byte {
+func unionOfBitmaps(winner Sibling, siblings []Sibling) []byte {
 	union := append([]byte{}, winner.Value...)
 	for _, s := range siblings {
-		if s.Version == winner.Version || s.Version.Rule != version.BitUnion {
+		if s.Version == winner.Version || s.Version.Rule != BitUnion {
 			continue
 		}
 		common := min(len(union), len(s.Value))
-		for i := range common {
-			union[i] |= s.Value[i]
-		}
+		orInto(union, s.Value)
 		union = append(union, s.Value[common:]...)
 	}
 	return union
 }
 
 // unionOfSketches returns the winner's own value if a sketch is damaged: PFCOUNT will report that.
-func unionOfSketches(winner version.Sibling, siblings []version.Sibling) []byte {
+func unionOfSketches(winner Sibling, siblings []Sibling) []byte {
 	union, err := hyperloglog.Parse(winner.Value)
 	if err != nil {
 		return winner.Value
