@@ -20,8 +20,12 @@ const (
 	errSwapDB   = command.Fault("ERR SWAPDB is not supported: the keys of two databases, which are on many nodes, cannot change places at once")
 )
 
-// keysPage is how many keys KEYS and RANDOMKEY read in one step.
-const keysPage = 512
+const (
+	// keysPage is how many keys KEYS reads in one step.
+	keysPage = 512
+	// sampledKeys is among how many keys RANDOMKEY chooses. Redis samples 15.
+	sampledKeys = 64
+)
 
 // keys answers every key that matches. If it cannot read all of them, it fails.
 func keys(c *dispatch.Caller, args [][]byte) any {
@@ -46,15 +50,15 @@ func keys(c *dispatch.Caller, args [][]byte) any {
 	})
 }
 
-// randomKey reads a page of keys from a random slot on, and answers one of them at random.
-// If all keys fit into a page, each has the same chance. If there are more, choosing from a
-// whole page makes sure that a key after a gap is not chosen more often than its neighbours.
+// randomKey reads a sample of keys from a random slot on, and answers one of them at random.
+// If all keys fit into the sample, each has the same chance. If there are more, choosing from a
+// sample makes sure that a key after a gap is not chosen far more often than its neighbours.
 func randomKey(c *dispatch.Caller, _ [][]byte) any {
 	start := keyspace.Position{Slot: uint16(rand.IntN(ring.Slots))}
 	mine := c.LedSlots()
 	var some []wire.Key
-	for at, wrapped := start, false; len(some) < keysPage; {
-		page, err := scanPage(c, mine, nil, at, keysPage-len(some))
+	for at, wrapped := start, false; len(some) < sampledKeys; {
+		page, err := scanPage(c, mine, nil, at, sampledKeys-len(some))
 		if err != nil {
 			return err
 		}
