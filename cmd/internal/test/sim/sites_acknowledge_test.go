@@ -80,7 +80,7 @@ func (s *siteRun) runSteps(site string, n int, step func(c *Client, i int) strin
 // arrive there again, which is seconds before anti-entropy repairs the rest.
 func (s *siteRun) whileSuspended(write func()) {
 	time.Sleep(time.Second) // until earlier writes have arrived
-	s.want("eu1", "DCLUSTER SITE SUSPEND us", "")
+	s.suspendUS()
 	time.Sleep(2 * time.Second)
 	write()
 	time.Sleep(time.Second)

@@ -32,7 +32,7 @@ func TestSitesFullDisksGetDeletes(t *testing.T) {
 
 		setFree(0)
 		awaitKeys("us1", 2*keys)
-		s.want("eu1", "DCLUSTER SITE SUSPEND us", "No writes pass") // there are no hints now
+		s.suspendUS() // there are no hints now
 		time.Sleep(2 * time.Second)
 		s.each("eu1", keys, "RENAME {slot}#:b {slot}#:d")
 		s.want("us1", "SET {slot}last v", "OK")

@@ -21,6 +21,15 @@ func (s *siteRun) awaitSeal(site string) {
 	time.Sleep(sealTime)
 }
 
+// suspendUS suspends the site us, and waits until each member of eu knows that. Gossip can take seconds.
+func (s *siteRun) suspendUS() {
+	s.t.Helper()
+	s.want("eu1", "DCLUSTER SITE SUSPEND us", "No writes pass")
+	for _, node := range s.nodesOf("eu") {
+		s.await(node, "DCLUSTER SITE RESUME us PLAN", "Site us and this one")
+	}
+}
+
 // audit waits until the sites have converged, stops them, and checks their disks.
 func (s *siteRun) audit() {
 	s.t.Helper()

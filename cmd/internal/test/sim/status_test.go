@@ -84,7 +84,7 @@ func TestStatusNamesTheSiteThatIsBehind(t *testing.T) {
 		s.watchCatchUp(3*keys, "eu", "eu2", "us1")
 
 		t.Log("a suspension leaves no hints")
-		s.want("eu1", "DCLUSTER SITE SUSPEND us", "No writes pass")
+		s.suspendUS()
 		time.Sleep(2 * time.Second)
 		s.each("eu1", keys, "SET d# v")
 		s.want("eu1", "DCLUSTER SITE RESUME us", "Site us")
