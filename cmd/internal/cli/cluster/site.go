@@ -38,8 +38,14 @@ func (a commands) siteCommand() *ffcli.Command {
 				fs.Bool("force", false, "the site is gone for good: give up the writes, and the changes to users and settings, that have not left it")
 			},
 		}),
-		a.siteChangeCommand(siteChange{name: "suspend", args: "NAME", help: "Stop replication with a site, until it is resumed. No write is lost."}),
-		a.siteChangeCommand(siteChange{name: "resume", args: "NAME", help: "Replicate with a suspended site again."}),
+		a.siteChangeCommand(siteChange{
+			name: "suspend", args: "NAME", outcome: siteSuspended, isOneStep: true,
+			help: "Stop replication with a site, until it is resumed. No write is lost.",
+		}),
+		a.siteChangeCommand(siteChange{
+			name: "resume", args: "NAME", outcome: siteResumed, isOneStep: true,
+			help: "Replicate with a suspended site again.",
+		}),
 		a.siteChangeCommand(siteChange{
 			name: "home", args: "DATABASES NAME", options: " [--force]", outcome: homeMoved,
 			help: "Let only one site write some databases, for queues and locks.",
@@ -56,8 +62,10 @@ type siteChange struct {
 	name, args, options, help, long string
 	flags                           func(*flag.FlagSet)
 	// outcome judges a status in which the site waits for nothing. It returns what the change has achieved, or an
-	// error if another change has overruled it. nil: the command does not wait.
+	// error if another change has overruled it.
 	outcome func(s report.Status, args []string) (string, error)
+	// isOneStep: the change is complete once the nodes know of it. What its site waits for is then another change.
+	isOneStep bool
 }
 
 func (a commands) siteChangeCommand(c siteChange) *ffcli.Command {
@@ -67,9 +75,9 @@ func (a commands) siteChangeCommand(c siteChange) *ffcli.Command {
 	command.Name, command.LongHelp = c.name, c.long
 	fs := command.FlagSet
 	fs.BoolVar(&yes, "yes", false, "do it")
-	if c.outcome != nil {
+	fs.DurationVar(&wait, "wait", 24*time.Hour, "`DURATION` how long to wait for the change; it continues\nafter that")
+	if c.flags != nil {
 		c.flags(fs)
-		fs.DurationVar(&wait, "wait", 24*time.Hour, "`DURATION` how long to wait for the change; it continues\nafter that")
 	}
 	command.Exec = func(ctx context.Context, args []string) error {
 		args, err := parseInterspersed(fs, args)
@@ -92,9 +100,6 @@ func (a commands) siteChangeCommand(c siteChange) *ffcli.Command {
 			return err
 		case !yes:
 			return errNotConfirmed
-		case c.outcome == nil:
-			fmt.Fprintln(a.Stdout, "done")
-			return nil
 		case wait <= 0:
 			fmt.Fprintln(a.Stdout, "begun: dynaring cluster status"+t.Args()+" shows how far it is")
 			return nil
@@ -142,6 +147,9 @@ func (a commands) awaitSiteChange(ctx context.Context, t connect.Target, c siteC
 			return fmt.Errorf("the change goes on, but %s does not answer: ask another node with dynaring cluster status: %w", t, err)
 		}
 		site, _ := s.Site(args[len(args)-1])
+		if c.isOneStep {
+			site.Waits = nil
+		}
 		lines := s.Progress(site)
 		for _, o := range s.Sites {
 			if len(site.Waits) == 0 && len(o.Unaware) > 0 {
@@ -183,6 +191,18 @@ func siteRemoved(s report.Status, args []string) (string, error) {
 		return "", fmt.Errorf("site %s stays, because another change has overruled this one: see dynaring cluster history", args[0])
 	}
 	return "site " + args[0] + " is removed", nil
+}
+
+func siteSuspended(s report.Status, args []string) (string, error) {
+	if site, _ := s.Site(args[0]); !site.Held {
+		return "", fmt.Errorf("site %s has been resumed or removed meanwhile: see dynaring cluster history", args[0])
+	}
+	return "all nodes that are up have suspended site " + args[0], nil
+}
+
+// siteResumed cannot judge by the site's state: it is suspended again if it does not answer, or if this site is suspended too.
+func siteResumed(_ report.Status, args []string) (string, error) {
+	return "all nodes that are up have resumed site " + args[0], nil
 }
 
 func homeMoved(s report.Status, args []string) (string, error) {

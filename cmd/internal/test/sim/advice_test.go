@@ -163,7 +163,10 @@ func TestAdviceOnSites(t *testing.T) {
 		s.carryOut(s.adviceFor("ap1", "If the name is wrong"))
 		s.awaitNoFindings("eu1")
 
-		s.want("eu1", "DCLUSTER SITE SUSPEND us", "No writes pass")
+		s.carryOut("dynaring cluster site suspend us -a " + s.Node("eu1").Addr())
+		for _, node := range s.nodesOf("us") { // the command has waited for gossip
+			s.want(node, "DCLUSTER SITE SUSPEND eu PLAN", "-ERR site eu is suspended already")
+		}
 		s.followAdvice("us1", "an operator has suspended replication with site eu")
 		s.awaitNoFindings("eu1")
 

@@ -193,7 +193,7 @@ func TestSitesMoveWarnsOfACatchUp(t *testing.T) {
 		s.Net.Heal()
 		wantWarning("after a cut", true)
 		succeed(t, s.AwaitSettled())
-		s.want("eu1", "DCLUSTER SITE SUSPEND us", "No writes pass")
+		s.suspendUS()
 		s.each("eu1", 1000, "SET missed:# v")
 		time.Sleep(sealTime)
 		s.want("eu1", "DCLUSTER SITE RESUME us", "Site us and this one")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -24,10 +25,11 @@ func (s *siteRun) awaitSeal(site string) {
 // suspendUS suspends the site us, and waits until each member of eu knows that. Gossip can take seconds.
 func (s *siteRun) suspendUS() {
 	s.t.Helper()
-	s.want("eu1", "DCLUSTER SITE SUSPEND us", "No writes pass")
-	for _, node := range s.nodesOf("eu") {
-		s.await(node, "DCLUSTER SITE RESUME us PLAN", "Site us and this one")
-	}
+	s.await("eu1", "DCLUSTER SITE SUSPEND us", "No writes pass")
+	s.awaitStatus("eu1", "that its site knows of the suspension", func(status report.Status) bool {
+		eu, _ := status.Site("eu")
+		return len(eu.Unaware) == 0
+	})
 }
 
 // audit waits until the sites have converged, stops them, and checks their disks.
@@ -149,7 +151,7 @@ func TestSitesHeldSuspension(t *testing.T) {
 		s.want("eu3", "INCR queued", "QUEUED")
 		s.want("eu2", "MULTI", "OK")
 		s.want("eu2", "MSET in one another slot", "QUEUED")
-		s.want("eu1", "DCLUSTER SITE SUSPEND us", "No writes pass")
+		s.suspendUS()
 		time.Sleep(time.Second)
 		const keys = 1500
 		s.each("eu1", keys, "SET n:# 100 EX 10000")

@@ -59,7 +59,7 @@ func TestSitesMoveAwaitsHints(t *testing.T) {
 	inSite(t, 5, nil, func(s *siteRun) {
 		s.addSite("us", 3)
 		s.setHome("eu")
-		s.want("eu1", "DCLUSTER SITE SUSPEND us", "No writes pass") // so that the link carries no copy
+		s.suspendUS() // so that the link carries no copy
 		time.Sleep(time.Second)
 		s.Net.Partition([]string{"eu1", "eu2", "eu3"}, []string{"eu4", "eu5"})
 		time.Sleep(3 * time.Second)
