@@ -44,7 +44,7 @@ func (s Status) Age() time.Duration {
 
 // Summary returns a line about the last backup, and the next.
 func (s Status) Summary() string {
-	parts := []string{"none by the cluster itself"}
+	parts := []string{"none"}
 	if s.Count > 0 {
 		state := "verified"
 		if s.Last.Unverified != "" {
@@ -57,7 +57,7 @@ func (s Status) Summary() string {
 		parts = append(parts, caveat)
 	}
 	if !s.HasDestination() {
-		return strings.Join(append(parts, "no node that is up has --backup-to"), "; ")
+		return strings.Join(append(parts, "scheduled backups are off, because no node that is up has --backup-to"), "; ")
 	}
 	if failure, count := s.LastFailure(); count > 0 {
 		parts = append(parts, fmt.Sprintf("the last attempt failed %v ago", s.since(failure.Ended)))

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"flag"
+	"slices"
 	"time"
 
 	"github.com/peterbourgon/ff/v3"
@@ -25,16 +26,13 @@ type commands cli.Output
 // Command returns `dynaring cluster`.
 func Command(out cli.Output) *ffcli.Command {
 	a := commands(out)
-	return cli.Group("dynaring cluster", "Create a cluster, show its status, and change its members.", append(a.membersCommands(),
-		a.siteCommand(),
-		a.initCommand(),
-		a.statusCommand(),
-		a.preflightCommand(),
-		a.scaleDownCommand(),
-		a.planCommand(),
-		a.settledCommand(),
-		a.historyCommand(),
+	group := cli.Group("dynaring cluster", "Create a cluster, show its status, and change its members.", slices.Concat(
+		[]*ffcli.Command{a.initCommand(), a.statusCommand(), a.preflightCommand(), a.settledCommand(), a.historyCommand(), a.planCommand()},
+		a.membersCommands(),
+		[]*ffcli.Command{a.scaleDownCommand(), a.siteCommand()},
 	)...)
+	group.LongHelp = "To add a node, start it with `dynaring serve --join` and the gossip address of a member."
+	return group
 }
 
 // nodeCommand returns a command of `dynaring cluster` that talks to a node, without its Exec,

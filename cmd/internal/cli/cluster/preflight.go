@@ -133,7 +133,7 @@ func (p *preflight) run(ctx context.Context, ask func() (report.Status, error)) 
 			return nil
 		case late:
 			return fmt.Errorf("a rolling restart could cost the quorum now: %s. `dynaring cluster status` says what to do. "+
-				"To go ahead all the same with the Helm chart, set skipPreflight=true", strings.Join(risks, "; "))
+				"If Helm has run this check, skipPreflight=true skips it", strings.Join(risks, "; "))
 		}
 		if wakeup.Sleep(ctx, settledEvery) != nil {
 			return ctx.Err()

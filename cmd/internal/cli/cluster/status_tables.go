@@ -134,7 +134,7 @@ func memberDetails(m report.Member) []report.Record {
 	}
 	return []report.Record{
 		newRow("version", m.Version, "protocols", m.Protocols, "weight", strconv.Itoa(m.Weight),
-			"incarnation", m.Actor, "peer tls", peerTLS, "replaced by", m.Successor),
+			"directory id", m.Actor, "peer tls", peerTLS, "replaced by", m.Successor),
 		newRow("clients", m.Addr, "cluster view", m.ClusterAddr, "sentinel", m.SentinelAddr, "replica", m.ReplicaAddr),
 		newRow("tls clients", m.TLSAddr, "tls cluster view", m.TLSClusterAddr, "tls sentinel", m.TLSSentinelAddr, "tls replica", m.TLSReplicaAddr),
 		newRow("peers", m.PeerAddr, "gossip", m.GossipAddr, "http", m.HTTPAddr),

@@ -37,7 +37,8 @@ var Groups = []cli.FlagGroup{
 	{Title: "Data", Flags: []string{"durability", "pipeline-order", "lease-reads", "clock-max", "cache", "min-free-disk", "hint-limit", "whole-limit", "background-p99", "background-rate"}},
 	{Title: "Eviction and strict keys (cluster-wide: a flag is applied when it is new or has changed)", Flags: ClusterFlags},
 	{Title: "Backups", Flags: append([]string{saveToFlag}, BackupFlags...)},
-	{Title: "Safety", Flags: []string{"requirepass", "aclfile", UserFlag, RescueFlag, "protected-mode", renameFlag, "http-auth", "cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca", "peer-tls-transition"}},
+	{Title: "Safety", Flags: []string{"requirepass", "aclfile", UserFlag, RescueFlag, "protected-mode", renameFlag, "http-auth", "cluster-secret", "cluster-secret-also"}},
+	{Title: "TLS between nodes", Flags: []string{"tls-cert", "tls-key", "tls-ca", "peer-tls-transition"}},
 	{Title: "TLS for clients", Flags: []string{"tls-addr", "tls-cluster-addr", "tls-cluster-replica-addr", "tls-sentinel-addr", "tls-replica-addr", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
 		"tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-auth-clients-user"}},
 	{Title: "Limits", Flags: []string{"timeout", "max-clients", "request-memory", "max-value", "max-key", "max-siblings", "databases"}},
@@ -56,14 +57,14 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.Var(oneOf{&c.PipelineOrder, []string{config.OrderStrict, config.OrderSlot, config.OrderSlotOnly}}, "pipeline-order",
 		"`strict|slot|slot-only` which pipelined commands wait for earlier\nones on other hash slots: with strict, all (cluster ports use slot);\nwith slot, pushes and deletes; with slot-only, just PUBLISH,\nscripts and transactions")
 	fs.BoolVar(&c.LeaseReads, "lease-reads", false, "a slot leader answers its own clients' reads without a quorum;\nafter a pause that stops the machine's clock, reads can be stale")
-	fs.StringVar(&c.ClusterAddr, "cluster-addr", "", "`HOST:PORT` for cluster-aware clients: the node is one member\nof a Redis Cluster (default: --addr's port + 3000)")
+	fs.StringVar(&c.ClusterAddr, "cluster-addr", "", "`HOST:PORT` for cluster-aware clients: the node is one member\nof a Redis Cluster; or off (default: --addr's port + 3000)")
 	fs.StringVar(&c.PeerAddr, "peer-addr", "", "`HOST:PORT` for the other nodes (default: --addr's port + 10000)")
 	fs.StringVar(&c.GossipAddr, "gossip-addr", "", "`HOST:PORT` for membership, TCP and UDP\n(default: --addr's port + 1000)")
 	fs.StringVar(&c.HTTPAddr, "http-addr", "", "`HOST:PORT` for the console, metrics and health, or off\n(default: --addr's port + 2000)")
 	fs.Var(addresses{&c.SentinelAddr, &c.SentinelAlso}, "sentinel-addr", "`HOST:PORT,…` for Sentinel clients; 26379 is the usual port")
 	fs.Var((*list)(&c.SentinelNames), "sentinel-name", "`NAME,…` the master's name in the settings of Sentinel clients\n(default: mymaster)")
 	fs.BoolVar(&c.SentinelNoReplicas, "sentinel-no-replicas", false, "SENTINEL REPLICAS lists no nodes, and --replica-addr has no default")
-	fs.Var(addresses{&c.ReplicaAddr, &c.ReplicaAlso}, "replica-addr", "`HOST:PORT,…` as --addr, but the node calls itself a replica; or off\n(default: --addr's port + 12000; with --cluster-addr or --advertise-host, only for a Sentinel)")
+	fs.Var(addresses{&c.ReplicaAddr, &c.ReplicaAlso}, "replica-addr", "`HOST:PORT,…` for clients that read from replicas: the node reports the\nrole of a replica there; or off (default: --addr's port + 12000; off\nwith --cluster-addr or --advertise-host, unless Sentinel is on)")
 	fs.Var(addresses{&c.ClusterReplicaAddr, &c.ClusterReplicaAlso}, "cluster-replica-addr", "`HOST:PORT,…` for cluster clients: each port is a replica to read from; or off\n(default: --addr's port + 13000, with --zone also + 14000;\noff with --cluster-addr or --advertise-host)")
 	fs.StringVar(&c.AdvertiseHost, "advertise-host", "", "`HOST` the host that other nodes connect to (default: --addr's host)")
 	fs.StringVar(&c.UnixSocket, "unixsocket", "", "`FILE` a Unix socket for local clients, in addition to --addr")
@@ -84,7 +85,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.DurationVar(&c.SuspendAfter, "site-suspend-after", c.SuspendAfter, "`TIME` how long another site may be unreachable before it is\nsuspended, so that deleted keys free their space")
 	fs.DurationVar(&c.SiteDelay, "site-delay", c.SiteDelay, "`TIME` artificial latency between sites, each way, to try\nthem on one machine")
 
-	fs.StringVar(&c.Durability, "durability", c.Durability, "`MODE` when writes are fsynced: always, one or interval")
+	fs.StringVar(&c.Durability, "durability", c.Durability, "`MODE` always: a reply waits for fsync on W replicas; one: on one\nreplica; interval: on none, so a power cut can lose writes")
 	fs.Var((*cli.Number)(&c.ClockMax), "clock-max", "`NUMBER` entries in a vector clock, before the oldest is pruned")
 	c.CacheBytes = unsetSize // until it is known how many nodes share the machine
 	fs.Var((*cacheSize)(&c.CacheBytes), "cache", "`SIZE` memory for the caches")
@@ -96,25 +97,25 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 
 	fs.Var(parameterValue{maxdata.MaxDataName, &c.MaxData}, maxdata.MaxDataName, "`SIZE` limit on the keys and values on each node, as in 20gb\n(default: no limit)")
 	fs.Var(parameterValue{admin.MaxmemoryName, &c.MaxMemory}, admin.MaxmemoryName, "`SIZE` Redis's name for --max-data, which wins if both are given")
-	fs.Var(parameterValue{maxdata.PolicyName, &c.MaxMemoryPolicy}, maxdata.PolicyName, "`POLICY` for eviction, as in Redis: allkeys-lru, volatile-ttl, …\n(default: noeviction)")
-	fs.Var(parameterValue{maxdata.DatabasesName, &c.EvictDatabases}, maxdata.DatabasesName, "`NUMBER,…` of the databases whose keys may be evicted (default: all)")
-	fs.Var(prefixesValue{parameterValue{strict.ParameterName, &c.StrictPrefixes}}, strict.ParameterName, "`PREFIXES` of the keys that need a majority of their replicas,\nas in \"stock: lock:\" (repeats add up)")
+	fs.Var(parameterValue{maxdata.PolicyName, &c.MaxMemoryPolicy}, maxdata.PolicyName, "`POLICY` which keys to evict, as in Redis: allkeys-lru, volatile-ttl, …\n(default: noeviction)")
+	fs.Var(parameterValue{maxdata.DatabasesName, &c.EvictDatabases}, maxdata.DatabasesName, "`NUMBER,…` the databases whose keys may be evicted (default: all)")
+	fs.Var(prefixesValue{parameterValue{strict.ParameterName, &c.StrictPrefixes}}, strict.ParameterName, "`PREFIXES` keys with these prefixes need a majority of their replicas,\nas in \"stock: lock:\" (repeats add up)")
 
-	fs.StringVar(&c.Backups.To, "backup-to", "", "`FOLDER` or s3://BUCKET/PREFIX, to which the cluster backs itself up")
+	fs.StringVar(&c.Backups.To, "backup-to", "", "`FOLDER` where scheduled backups go: a folder, or s3://BUCKET/PREFIX")
 	fs.StringVar(&c.Backups.Schedule, "backup-schedule", c.Backups.Schedule, "`WHEN` an interval (6h), a cron line in UTC (\"0 3 * * *\"),\nor off: only for BGSAVE")
 	fs.Var((*cli.Number)(&c.Backups.Keep), "backup-keep", "`NUMBER` how many scheduled backups to keep, and how many\nmade by BGSAVE")
 	fs.Var((*cli.Number)(&c.Backups.RDBVersion), "backup-rdb-version", "`NUMBER` 10, which Valkey and Redis 7.0 load without the expiries of hash fields;\n12; or 0, which is 12 if a field expires, and otherwise 10")
-	fs.StringVar(&c.Backups.SaveTo, saveToFlag, "", "`FILE` that SAVE and BGSAVE write, as Redis writes dump.rdb")
+	fs.StringVar(&c.Backups.SaveTo, saveToFlag, "", "`FILE` the file that SAVE and BGSAVE write, like Redis's dump.rdb")
 	c.Backups.S3.Register(fs)
 
 	fs.StringVar(&c.RequirePass, "requirepass", "", "`PASSWORD` the password that clients must give; changing it at one\nnode changes it on all nodes")
 	registerUsers(fs, c)
 	fs.Var((*yesNo)(&c.ProtectedMode), "protected-mode", "`yes|no` without a password, serve this machine's clients only")
-	fs.Var((*renames)(&c.Renames), renameFlag, "`COMMAND,…` to be disabled; \"COMMAND NEW\" renames one\n(may be repeated)")
+	fs.Var((*renames)(&c.Renames), renameFlag, "`COMMAND,…` commands to disable; \"COMMAND NEW\" renames one\n(may be repeated)")
 	fs.BoolVar(&c.HTTPAuth, "http-auth", false, "protect the HTTP port with the clients' ACL users and TLS")
 	fs.StringVar(&c.ClusterSecret, "cluster-secret", "", "`SECRET` shared by the nodes; required unless the peer and\ngossip ports are on loopback")
 	fs.StringVar(&c.SecretAlso, "cluster-secret-also", "", "`SECRET` a second secret to accept during a rotation")
-	fs.StringVar(&c.TLSCert, "tls-cert", "", "`FILE` PEM: the node's certificate, for traffic between nodes")
+	fs.StringVar(&c.TLSCert, "tls-cert", "", "`FILE` PEM: the node's certificate")
 	fs.StringVar(&c.TLSKey, "tls-key", "", "`FILE` PEM: its key")
 	fs.StringVar(&c.TLSCA, "tls-ca", "", "`FILE` PEM: the CA of all nodes' certificates")
 	fs.BoolVar(&c.PeerTLSTransition, "peer-tls-transition", false, "accept nodes without --tls-cert too, while TLS between nodes\nis turned on or off")
@@ -128,13 +129,13 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.Var((*size)(&c.MaxValue), "max-value", "`SIZE` maximum size of a value, field or member")
 	fs.Var((*size)(&c.MaxKey), "max-key", "`SIZE` maximum size of a key")
 	fs.Var((*cli.Number)(&c.MaxSiblings), "max-siblings", "`NUMBER` siblings that a write may leave in a key")
-	fs.Var((*cli.Number)(&c.Databases), "databases", "`NUMBER` databases that clients can SELECT, from 0 on; the same on\nall nodes. Cluster-aware clients have database 0 only")
+	fs.Var((*cli.Number)(&c.Databases), "databases", "`NUMBER` how many databases clients can SELECT; the same on\nall nodes. Cluster-aware clients have database 0 only")
 
 	fs.StringVar(&s.File, "config", "", "`FILE` TOML, in which every flag may be a key; or a redis.conf:\nRedis's lines, and the flags for Sentinel, TLS for clients,\nusers, backups, --addr-mode, --http-auth, --peer-tls-transition,\n--compatible-with, --pipeline-order, --lease-reads and\n--request-memory")
-	fs.Var((*parameters)(&c.RedisConfig), RedisConfigFlag, "`LINE` of redis.conf: a parameter of CONFIG SET that has no flag\n(may be repeated)")
-	fs.StringVar(&c.CompatibleWith, "compatible-with", "", "`RELEASE` keep its peer protocol and data format, so that an\nupgrade from it can be rolled back")
+	fs.Var((*parameters)(&c.RedisConfig), RedisConfigFlag, "`LINE` a line of redis.conf, for a parameter that has no flag\n(may be repeated)")
+	fs.StringVar(&c.CompatibleWith, "compatible-with", "", "`RELEASE` keep the peer protocol and data format of that release,\nso that an upgrade from it can be rolled back")
 	fs.BoolVar(&c.Redis70, "announce-redis-7-0", false, "XINFO and CLIENT INFO keep the fields of Redis 7.0, as go-redis\nbefore 9.2 needs, whatever announce-redis-version says")
-	fs.TextVar(&c.LogLevel, "log-level", slog.LevelInfo, "`LEVEL` of the log: debug, info, warn or error")
+	fs.TextVar(&c.LogLevel, "log-level", slog.LevelInfo, "`LEVEL` what to log: debug, info, warn or error")
 }
 
 // registerClientTLS defines the flags of TLS for clients.
@@ -147,9 +148,9 @@ func registerClientTLS(fs *flag.FlagSet, c *config.Config) {
 	certs := &c.ClientCerts
 	fs.StringVar(&certs.CertFile, "tls-cert-file", "", "`FILE` PEM: the certificate that clients are shown, and its chain")
 	fs.StringVar(&certs.KeyFile, "tls-key-file", "", "`FILE` PEM: its key")
-	fs.StringVar(&certs.KeyFilePass, "tls-key-file-pass", "", "`PASSWORD` of the key, if that is encrypted")
+	fs.StringVar(&certs.KeyFilePass, "tls-key-file-pass", "", "`PASSWORD` the key's password, if it is encrypted")
 	fs.StringVar(&certs.CACertFile, "tls-ca-cert-file", "", "`FILE` PEM: the CAs of clients' certificates")
-	fs.StringVar(&certs.CACertDir, "tls-ca-cert-dir", "", "`DIR` of such files")
+	fs.StringVar(&certs.CACertDir, "tls-ca-cert-dir", "", "`DIR` a folder of such files")
 	fs.Var(oneOf{&certs.AuthClients, []string{"yes", "no", "optional"}}, "tls-auth-clients", "`yes|no|optional` whether clients need a certificate")
 	fs.Var(oneOf{&certs.AuthClientsUser, []string{"CN", "off"}}, "tls-auth-clients-user", "`CN|off` log a client in as the user that the common name\nof its certificate names")
 }
