@@ -50,6 +50,7 @@ type Node struct {
 	draining   atomic.Bool // mu.drains is not empty
 	usualClaim atomic.Pointer[usualClaim]
 	stopped    atomic.Bool // Run has ended
+	loggedAt   sync.Map    // by node: the Unix time of its last revocation in the log
 
 	leaderless leaderlessWrites
 	releases   sync.Map // that are running: *release, by holder
@@ -218,7 +219,16 @@ func (n *Node) perform(action leadership.Action) {
 		n.Counters.Failovers.Add(1)
 	case leadership.Revoking:
 		n.Counters.RevokedEpochs.Add(1)
-		n.log.Info("revoking the epoch of a node that is down, silent or ejected: the others lead its slots", "node", a.Node, "epoch", a.Epoch)
+		n.logRevocation(a)
+	}
+}
+
+// logRevocation logs one revocation a second for each node. A node that nobody can reach, but that reaches the others,
+// begins epochs as fast as they are revoked until it is ejected.
+func (n *Node) logRevocation(r leadership.Revoking) {
+	now := time.Now().Unix()
+	if last, _ := n.loggedAt.Swap(r.Node, now); last != now {
+		n.log.Info("revoking the epoch of a node that is down, silent or ejected: the others lead its slots", "node", r.Node, "epoch", r.Epoch)
 	}
 }
 
