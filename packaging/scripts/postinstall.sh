@@ -10,15 +10,15 @@ if [ -d /run/systemd/system ]; then
   systemctl daemon-reload || true
 fi
 
-# Only a node that runs is restarted, and only if this release accepts its settings: else it would stay down.
+# Only a node that runs is restarted, and only if this release accepts its settings and can join its cluster: else it would stay down.
 restart_if_valid() {
   pid=$(systemctl show --property MainPID --value dynaring.service) || pid=0
   if [ "${pid:-0}" = 0 ]; then
     return
   fi
   if ! dynaring check --running-node "$pid" >/dev/null; then
-    echo "dynaring was not restarted, and still runs the previous release, because this one refuses its settings." >&2
-    echo "Correct them, and then run: systemctl restart dynaring" >&2
+    echo "dynaring was not restarted, and still runs the previous release, because the check above has failed." >&2
+    echo "Correct that, and then run: systemctl restart dynaring" >&2
     return
   fi
   # deb-systemd-invoke obeys the machine's policy-rc.d.

@@ -32,6 +32,7 @@ func checkProcess(ctx context.Context, pid int, stdout io.Writer) error {
 	}
 	check := exec.CommandContext(ctx, self, append([]string{"check"}, args[2:]...)...)
 	check.Dir, check.Env = filepath.Join(proc, "cwd"), slices.DeleteFunc(env, func(line string) bool { return !isSetting(line) })
+	check.Env = append(check.Env, cli.EnvName(rollingFlag)+"=true")
 	var findings strings.Builder
 	check.Stdout, check.Stderr = stdout, &findings
 	err := check.Run()

@@ -25,14 +25,42 @@ func TestCheckRefusesAFormatAboveTheHeldRelease(t *testing.T) {
 		{storage.Format, "", nil},
 		{previous, upgrade.PreviousRelease, nil},
 	} {
-		c := config.Default()
-		c.DataDir, c.CompatibleWith = t.TempDir(), row.compatibleWith
-		marker := fmt.Appendf(nil, "dynaring data directory, format %d\n", row.format)
-		if err := os.WriteFile(filepath.Join(c.DataDir, "DYNARING"), marker, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		c := nodeWithFormat(t, row.format)
+		c.CompatibleWith = row.compatibleWith
 		if err := checkDataDir(c, previous); !errors.Is(err, row.want) {
 			t.Errorf("format %d with --compatible-with %q: %v, want %v", row.format, row.compatibleWith, err, row.want)
 		}
 	}
+}
+
+func TestCheckRefusesToSkipARelease(t *testing.T) {
+	t.Parallel()
+	const previous = storage.Format - 1
+	seeds := []string{"127.0.0.1:7379"}
+	for _, row := range []struct {
+		format  int
+		join    []string
+		refused bool
+	}{
+		{previous - 1, seeds, true},
+		{previous - 1, nil, false},
+		{previous, seeds, false},
+		{storage.Format, seeds, false},
+	} {
+		c := nodeWithFormat(t, row.format)
+		c.Join = row.join
+		if err := checkRolling(c, previous); (err != nil) != row.refused {
+			t.Errorf("format %d with --join %v: %v", row.format, row.join, err)
+		}
+	}
+}
+
+func nodeWithFormat(t *testing.T, format int) config.Config {
+	c := config.Default()
+	c.DataDir = t.TempDir()
+	marker := fmt.Appendf(nil, "dynaring data directory, format %d\n", format)
+	if err := os.WriteFile(filepath.Join(c.DataDir, "DYNARING"), marker, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return c
 }
