@@ -176,6 +176,7 @@ func wantInstalledFiles(t *testing.T, listing string) {
 		`-rw-r--r-- .*/usr/share/bash-completion/completions/dynaring`,
 		`-rw-r--r-- .*/usr/share/zsh/[a-z-]+/_dynaring`,
 		`-rw-r--r-- .*/usr/share/dynaring/CHANGELOG\.md`,
+		`-rw-r--r-- .*/usr/share/dynaring/docs/README\.md`,
 		`-rw-r--r-- .*/usr/share/dynaring/docs/operate/troubleshooting\.md`,
 		`-rw-r--r-- .*/usr/share/dynaring/packaging/monitoring/alerts.yml`,
 		`-rw-r--r-- .*/usr/share/dynaring/packaging/monitoring/dashboard.json`,

@@ -23,7 +23,7 @@ const (
 )
 
 // sharedFile matches the files that go to share: text, and no editor's backup.
-var sharedFile = regexp.MustCompile(`^[a-z]+(-[a-z]+)*\.(md|svg|yml|json)$`)
+var sharedFile = regexp.MustCompile(`^(README|[a-z]+(-[a-z]+)*)\.(md|svg|yml|json)$`)
 
 // listContents returns what a package installs.
 func (f Format) listContents(s *stage, r *release.Release, p release.Program) files.Contents {
