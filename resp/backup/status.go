@@ -44,7 +44,7 @@ func (s Status) Age() time.Duration {
 
 // Summary returns a line about the last backup, and the next.
 func (s Status) Summary() string {
-	parts := []string{"none"}
+	parts := []string{"none on record"}
 	if s.Count > 0 {
 		state := "verified"
 		if s.Last.Unverified != "" {

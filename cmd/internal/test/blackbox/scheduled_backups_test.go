@@ -307,7 +307,7 @@ func TestBackupDestinationFailsAndRecovers(t *testing.T) {
 	putFile(t, conf, "maxclients 100\n")
 	s := newServer(t, "n1", freePorts(t, 1), "--config", conf)
 	s.start()
-	s.awaitStatusText(0, `(?s)^All is well.*\nLast backup: none; scheduled backups are off, because no node that is up has --backup-to`)
+	s.awaitStatusText(0, `(?s)^All is well.*\nLast backup: none on record; scheduled backups are off, because no node that is up has --backup-to`)
 	for _, parameter := range []string{"dir", "dbfilename", "backup-to"} {
 		if _, err := s.try("CONFIG", "SET", parameter, dir); err == nil {
 			t.Errorf("a client has set %s", parameter)
@@ -375,7 +375,7 @@ func TestBGSAVEOutlivesItsNode(t *testing.T) {
 			c.n(1).env = append(c.n(1).env, "AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY="+secret)
 			c.n(2).args = append(c.n(2).args, "--backup-to", folder)
 			c.found()
-			c.n(3).awaitStatusText(0, `\nLast backup: none\n`)
+			c.n(3).awaitStatusText(0, `\nLast backup: none on record\n`)
 
 			if reply := c.n(3).do("BGSAVE", "SCHEDULE"); reply != saveStarted {
 				t.Fatalf("BGSAVE: %v", reply)
