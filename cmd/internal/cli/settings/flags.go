@@ -85,7 +85,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.DurationVar(&c.SuspendAfter, "site-suspend-after", c.SuspendAfter, "`TIME` how long another site may be unreachable before it is\nsuspended, so that deleted keys free their space")
 	fs.DurationVar(&c.SiteDelay, "site-delay", c.SiteDelay, "`TIME` artificial latency between sites, each way, to try\nthem on one machine")
 
-	fs.StringVar(&c.Durability, "durability", c.Durability, "`MODE` always: a reply waits for fsync on W replicas; one: on one\nreplica; interval: on none, so a power cut can lose writes")
+	fs.StringVar(&c.Durability, "durability", c.Durability, "`MODE` when writes are fsynced: always, one or interval")
 	fs.Var((*cli.Number)(&c.ClockMax), "clock-max", "`NUMBER` entries in a vector clock, before the oldest is pruned")
 	c.CacheBytes = unsetSize // until it is known how many nodes share the machine
 	fs.Var((*cacheSize)(&c.CacheBytes), "cache", "`SIZE` memory for the caches")
