@@ -21,6 +21,9 @@ import (
 
 const rollingFlag = "rolling"
 
+var errTooOldForRolling = fmt.Errorf("the cluster is too old for a rolling upgrade to this release: first upgrade all nodes to %s, "+
+	"without --compatible-with, or stop all nodes before you start this release", upgrade.PreviousRelease)
+
 // CheckCommand returns `dynaring check`.
 func CheckCommand(stdout io.Writer) *ffcli.Command {
 	var s settings.Settings
@@ -52,10 +55,7 @@ run the new release's check on each node.`,
 			if _, err := os.Stat(s.Node.Users.File); *skipMissing && errors.Is(err, fs.ErrNotExist) {
 				s.Node.Users.File = ""
 			}
-			err := errors.Join(s.Node.Validate(), checkDataDir(s.Node, upgrade.PreviousFormat))
-			if *rolling {
-				err = errors.Join(err, checkRolling(s.Node, upgrade.PreviousFormat))
-			}
+			err := errors.Join(s.Node.Validate(), checkDataDir(s.Node, upgrade.PreviousFormat, *rolling))
 			if *skipMissing {
 				err = withoutMissingFiles(err)
 			}
@@ -68,8 +68,9 @@ run the new release's check on each node.`,
 }
 
 // checkDataDir reports what serve refuses because of the format of the data directory, or because there is none yet.
-// previousFormat is the newest format under --compatible-with.
-func checkDataDir(c config.Config, previousFormat int) error {
+// previousFormat is the newest format under --compatible-with. A directory gets it only once all members speak the
+// previous release's protocol, so an older one rules out a rolling upgrade.
+func checkDataDir(c config.Config, previousFormat int, rolling bool) error {
 	c, err := c.Complete()
 	if err != nil {
 		return nil // Validate reports the error
@@ -85,24 +86,12 @@ func checkDataDir(c config.Config, previousFormat int) error {
 		return fmt.Errorf("data directory %s: %w", c.DataDir, err)
 	case format == 0:
 		return c.Users.ValidateForNewNode()
+	case rolling && format < previousFormat && len(c.Join) > 0: // a node without --join may be the only one
+		return errTooOldForRolling
 	case c.HasOnlyMaxmemory() && clusterconfig.PredatesMaxmemory(format):
 		return clusterconfig.ErrChooseBound // also if the cluster has a max-data already, which the format does not show
 	}
 	return nil
-}
-
-// checkRolling fails for a node that this release could not restart beside its running cluster. The data directory gets
-// previousFormat only once all members speak the previous release's protocol. A node without --join may be the only one.
-func checkRolling(c config.Config, previousFormat int) error {
-	c, err := c.Complete()
-	if err != nil || len(c.Join) == 0 {
-		return nil // Validate reports the error
-	}
-	if format, _ := storage.ReadFormat(c.DataDir, storage.Format); format == 0 || format >= previousFormat {
-		return nil // checkDataDir reports a directory that cannot be read
-	}
-	return fmt.Errorf("the cluster is too old for a rolling upgrade to this release: first upgrade all nodes to %s, "+
-		"without --compatible-with, or stop all nodes before you start this release", upgrade.PreviousRelease)
 }
 
 // withoutMissingFiles returns those of some joined errors that have another cause than a missing file.

@@ -27,7 +27,7 @@ func TestCheckRefusesAFormatAboveTheHeldRelease(t *testing.T) {
 	} {
 		c := nodeWithFormat(t, row.format)
 		c.CompatibleWith = row.compatibleWith
-		if err := checkDataDir(c, previous); !errors.Is(err, row.want) {
+		if err := checkDataDir(c, previous, false); !errors.Is(err, row.want) {
 			t.Errorf("format %d with --compatible-with %q: %v, want %v", row.format, row.compatibleWith, err, row.want)
 		}
 	}
@@ -40,17 +40,19 @@ func TestCheckRefusesToSkipARelease(t *testing.T) {
 	for _, row := range []struct {
 		format  int
 		join    []string
-		refused bool
+		rolling bool
+		want    error
 	}{
-		{previous - 1, seeds, true},
-		{previous - 1, nil, false},
-		{previous, seeds, false},
-		{storage.Format, seeds, false},
+		{previous - 1, seeds, true, errTooOldForRolling},
+		{previous - 1, seeds, false, nil},
+		{previous - 1, nil, true, nil},
+		{previous, seeds, true, nil},
+		{storage.Format, seeds, true, nil},
 	} {
 		c := nodeWithFormat(t, row.format)
 		c.Join = row.join
-		if err := checkRolling(c, previous); (err != nil) != row.refused {
-			t.Errorf("format %d with --join %v: %v", row.format, row.join, err)
+		if err := checkDataDir(c, previous, row.rolling); !errors.Is(err, row.want) {
+			t.Errorf("format %d with --join %v and --rolling=%t: %v, want %v", row.format, row.join, row.rolling, err, row.want)
 		}
 	}
 }
