@@ -81,7 +81,6 @@ func (s *siteRun) runSteps(site string, n int, step func(c *Client, i int) strin
 func (s *siteRun) whileSuspended(write func()) {
 	time.Sleep(time.Second) // until earlier writes have arrived
 	s.suspendUS()
-	time.Sleep(2 * time.Second)
 	write()
 	time.Sleep(time.Second)
 	s.want("eu1", "DCLUSTER SITE RESUME us", "")

@@ -33,7 +33,6 @@ func TestSitesFullDisksGetDeletes(t *testing.T) {
 		setFree(0)
 		awaitKeys("us1", 2*keys)
 		s.suspendUS() // there are no hints now
-		time.Sleep(2 * time.Second)
 		s.each("eu1", keys, "RENAME {slot}#:b {slot}#:d")
 		s.want("us1", "SET {slot}last v", "OK")
 		setFree(minFree * 3 / 4)

@@ -25,7 +25,7 @@ func (s *siteRun) awaitSeal(site string) {
 // suspendUS suspends the site us, and waits until each member of eu knows that. Gossip can take seconds.
 func (s *siteRun) suspendUS() {
 	s.t.Helper()
-	s.await("eu1", "DCLUSTER SITE SUSPEND us", "No writes pass")
+	s.want("eu1", "DCLUSTER SITE SUSPEND us", "No writes pass")
 	s.awaitStatus("eu1", "that its site knows of the suspension", func(status report.Status) bool {
 		eu, _ := status.Site("eu")
 		return len(eu.Unaware) == 0
@@ -152,7 +152,6 @@ func TestSitesHeldSuspension(t *testing.T) {
 		s.want("eu2", "MULTI", "OK")
 		s.want("eu2", "MSET in one another slot", "QUEUED")
 		s.suspendUS()
-		time.Sleep(time.Second)
 		const keys = 1500
 		s.each("eu1", keys, "SET n:# 100 EX 10000")
 		time.Sleep(sealTime)

@@ -290,6 +290,7 @@ func TestSitesRepairAnOwnerThatDoesNotAsk(t *testing.T) {
 		member := strings.Repeat("m", 1000)
 		s.each("eu1", 1500, "SADD set "+member+"#")
 		s.await("us1", "SCARD set", "(integer) 1500")
+		s.await("eu1", "DCLUSTER SITE SUSPEND us PLAN", "No writes pass")
 		s.suspendUS()
 		s.each("eu1", 300, "SREM set "+member+"#")
 		for _, node := range s.Names() { // which forget their recent writes

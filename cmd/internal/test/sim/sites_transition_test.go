@@ -60,7 +60,6 @@ func TestSitesMoveAwaitsHints(t *testing.T) {
 		s.addSite("us", 3)
 		s.setHome("eu")
 		s.suspendUS() // so that the link carries no copy
-		time.Sleep(time.Second)
 		s.Net.Partition([]string{"eu1", "eu2", "eu3"}, []string{"eu4", "eu5"})
 		time.Sleep(3 * time.Second)
 		const keys = 100

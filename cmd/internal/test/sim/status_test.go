@@ -85,7 +85,6 @@ func TestStatusNamesTheSiteThatIsBehind(t *testing.T) {
 
 		t.Log("a suspension leaves no hints")
 		s.suspendUS()
-		time.Sleep(2 * time.Second)
 		s.each("eu1", keys, "SET d# v")
 		s.want("eu1", "DCLUSTER SITE RESUME us", "Site us")
 		s.watchCatchUp(4*keys, "eu", "eu2", "us1")
