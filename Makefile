@@ -248,7 +248,7 @@ scale-ring: ## Rings and gossip of a cluster of MEMBERS (1000), as in docs/desig
 	go test -vet=off -count=1 -v -timeout 3h -run '^TestScaleOfARing$$' ./ring/gossip -gossip.members $(or $(MEMBERS),1000) -gossip.partitions 16384
 	GOMEMLIMIT=19GiB GOGC=50 go test -vet=off -count=1 -v -timeout 3h -run '^TestScale$$' ./ring/gossip -gossip.members $(or $(MEMBERS),1000) -gossip.partitions 1024
 
-gray: ## Have one of three or five real nodes fail in each of many ways, briefly and for good, and print what that costs their clients: needs root, and twenty minutes
+gray: ## Have one of three or five real nodes fail in each of many ways, briefly and for good, and print what that costs their clients: needs root, and half an hour
 	DYNARING_TEST_LEVEL=long go test -vet=off -count=1 -v -timeout 1h -run '^Test(Hiccups|GrayFailure)$$' $(BLACKBOX)
 
 clients: deps lint-clients ## Put every client library (or ONLY some, as in Jedis|fred) through failures of three and five nodes, and of Redis, and print their table in docs/reference/performance.md: needs cargo

@@ -137,9 +137,11 @@ func TestGrayFailure(t *testing.T) {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			heading += fmt.Sprintf(" Errors, of %d nodes | Rate | Given twice |", nodes)
 			rule += "---|---|---|"
-			dead := runWithDeadNode(t, nodes)
+			deadRuns := []gray.Result{runWithDeadNode(t, nodes), runWithDeadNode(t, nodes)}
 			for i, f := range sample(grayFaults, 6) {
 				t.Run(f.name, func(t *testing.T) {
+					deadRuns = append(deadRuns, runWithDeadNode(t, nodes))
+					dead := recentMedian(deadRuns)
 					r, state := runGrayFault(t, nodes, f)
 					bar := dead
 					if f.name == oneLink { // nobody is ejected, and the slots change hands: a third is enough
@@ -161,17 +163,19 @@ func TestGrayFailure(t *testing.T) {
 	fmt.Println(strings.Join(slices.DeleteFunc(rows, func(row string) bool { return row == "" }), "\n"))
 }
 
-// runWithDeadNode returns the median of three runs, since every fault is judged by it.
 func runWithDeadNode(t *testing.T, nodes int) gray.Result {
-	runs := make([]gray.Result, 3)
-	for i := range runs {
-		runs[i], _ = runGrayFault(t, nodes, grayFault{begin: func(c *labCluster) func() {
-			c.n(3).kill()
-			return c.n(3).start
-		}})
-	}
-	slices.SortFunc(runs, func(a, b gray.Result) int { return cmp.Compare(a.Rate, b.Rate) })
-	return runs[1]
+	r, _ := runGrayFault(t, nodes, grayFault{begin: func(c *labCluster) func() {
+		c.n(3).kill()
+		return c.n(3).start
+	}})
+	return r
+}
+
+// recentMedian returns the median of the last three runs. Older ones do not count, because a machine's speed drifts.
+func recentMedian(runs []gray.Result) gray.Result {
+	recent := slices.Clone(runs[len(runs)-3:])
+	slices.SortFunc(recent, func(a, b gray.Result) int { return cmp.Compare(a.Rate, b.Rate) })
+	return recent[1]
 }
 
 // runGrayFault returns what the clients have got, and the condition that n3 has reported.
