@@ -58,8 +58,11 @@ func (o *Op) isUnavailable() bool {
 	return o.Outcome != Acked && slices.ContainsFunc(unavailable, func(s string) bool { return strings.HasPrefix(o.Err, s) })
 }
 
-// unavailable has the error codes that mean that too few nodes were reachable.
-var unavailable = []string{"NOQUORUM", "UNCERTAIN", "LOADING", ErrLost.Error(), ErrNotSent.Error()}
+// unavailable has the beginnings of the errors that mean that too few nodes were reachable.
+var unavailable = []string{
+	"NOQUORUM", "UNCERTAIN", "LOADING", ErrLost.Error(), ErrNotSent.Error(),
+	"TRYAGAIN an expiry has passed", // the node has reached no majority of clocks since its start
+}
 
 // faultState is the state of the network and the nodes after the faults so far.
 type faultState struct {
