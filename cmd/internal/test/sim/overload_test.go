@@ -39,7 +39,7 @@ func TestOverloadRevokesNoEpoch(t *testing.T) {
 						l.startHotScripts(o.hotClients)
 						time.Sleep(lastingFault)
 						l.slowAll(time.Millisecond, maxDelay)
-						time.Sleep(time.Second)
+						time.Sleep(3 * time.Second) // the backlog has to drain before each contest has enough wins to be judged
 					})
 					succeed(l.t, l.AwaitSettled())
 					v := violations{}
