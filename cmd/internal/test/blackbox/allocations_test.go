@@ -52,7 +52,7 @@ func TestAllocationsOfAWrite(t *testing.T) {
 			return nil
 		}
 		objects, bytes := math.Inf(1), math.Inf(1)
-		for round := 0; round < 12 && (objects > w.objects || bytes > w.bytes); round++ { // background work only adds to a round
+		for round := 0; round < 30 && (objects > w.objects || bytes > w.bytes); round++ { // background work only adds to a round
 			objectsBefore, bytesBefore := allocated()
 			var all errgroup.Group
 			for range clients {

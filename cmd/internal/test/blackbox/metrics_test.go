@@ -19,10 +19,12 @@ type scrape struct{ types, values map[string]string }
 
 func (s *server) metrics() scrape {
 	s.t.Helper()
-	client := http.Client{Timeout: waitTimeout}
+	// A compressor would add up to a megabyte to the allocations that the node reports.
+	transport := &http.Transport{DisableCompression: true, DisableKeepAlives: true}
 	if s.from != nil {
-		client.Transport = &http.Transport{DialContext: s.from.DialContext, DisableKeepAlives: true}
+		transport.DialContext = s.from.DialContext
 	}
+	client := http.Client{Transport: transport, Timeout: waitTimeout}
 	reply, err := client.Get("http://" + net.JoinHostPort(s.host, strconv.Itoa(s.port+2000)) + "/metrics")
 	if err != nil {
 		s.t.Fatal(err)
