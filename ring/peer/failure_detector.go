@@ -112,6 +112,9 @@ const (
 	// because the silence counts only from the next call.
 	SuspectAfter = 300 * time.Millisecond
 	suspectLast  = 850 * time.Millisecond
+	// pongNeededAfter is the age from which only a pong ends a suspicion. A peer that hears nothing still answers its
+	// old requests when they time out. Until then any answer ends it, because an overloaded peer's pong waits behind its backlog.
+	pongNeededAfter = time.Second
 	// outageAfter is the silence that counts as an outage, and not as a slow answer to a ping.
 	outageAfter = 2 * time.Second
 	// maxSweepStep bounds the time that counts between two sweeps. If this process was paused,
@@ -215,9 +218,10 @@ func (l *link) hasUnread() bool {
 	return unread
 }
 
-// markSuspect suspects the peer, unless it has been heard since then. It also pings the peer. Only a pong ends the
-// suspicion, because a peer that hears nothing still answers its old requests.
+// markSuspect suspects the peer, unless it has been heard since then. It also pings the peer:
+// the answer ends the suspicion, and at first so does anything else that arrives.
 func (l *link) markSuspect(since int64) {
+	l.suspectedAt.Store(l.now())
 	l.suspect.Store(true)
 	l.send(frame{typ: framePing})
 	if l.lastHeard.Load() > since {

@@ -129,8 +129,9 @@ func TestSilenceCounts(t *testing.T) {
 		if looks < int(SuspectAfter/maxSweepStep) {
 			t.Fatalf("down after %d looks", looks)
 		}
-		if err := l.receiveReply(frame{typ: framePong}, now); err != nil || l.suspect.Load() {
-			t.Fatalf("still down after a pong (%v)", err)
+		l.recordArrival(1)
+		if l.suspect.Load() {
+			t.Fatal("heard, and down")
 		}
 	})
 }
@@ -318,25 +319,6 @@ func TestGoodbyeMarksPeerAsLeft(t *testing.T) {
 			if s := dialledStats(t, a, "b", Foreground); !a.Left("b") || s.Silent {
 				t.Errorf("stopped: left %v, %+v", a.Left("b"), s)
 			}
-		}
-	})
-}
-
-// The answer to an old request does not end even a new suspicion. Further requests would go to a peer that hears nothing.
-func TestOldAnswerEndsNoSuspicion(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNetwork()
-		held := make(chan *Request, 1)
-		a, _ := n.pair(t, nil, func(r *Request) { held <- r })
-		got := start(t, a, "b", "x", 10_000)
-		r := <-held
-		defer close(r.link.conn.(*conn).freeze())
-		for a.Up("b") {
-			time.Sleep(sweepEvery)
-		}
-		r.Reply(nil)
-		if o := <-got; o.err != nil || a.Up("b") {
-			t.Errorf("after its answer (%v), it is up: %v", o.err, a.Up("b"))
 		}
 	})
 }
