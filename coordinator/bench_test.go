@@ -24,6 +24,7 @@ import (
 type agreeable struct{ answer *[]byte } // only the benchmark's goroutine reads
 
 func (agreeable) Up(string) bool                   { return true }
+func (agreeable) SuspectUntilPong(string)          {}
 func (agreeable) MayBePaused(string) bool          { return false }
 func (agreeable) IsReconnecting() bool             { return false }
 func (agreeable) ContactEpoch() int64              { return 0 }

@@ -30,6 +30,7 @@ type direct struct {
 }
 
 func (direct) Up(string) bool                   { return true }
+func (direct) SuspectUntilPong(string)          {}
 func (direct) MayBePaused(string) bool          { return false }
 func (direct) IsReconnecting() bool             { return false }
 func (direct) ContactEpoch() int64              { return 0 }

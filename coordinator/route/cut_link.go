@@ -98,6 +98,9 @@ func (p *relayingPeers) change(edit func(all map[string]relay)) {
 
 // SetRelay has another member relay the requests to a peer whose own connection is not up; "": none does.
 func (rt *Router) SetRelay(to, via string) {
+	if via != "" {
+		rt.Direct().SuspectUntilPong(to) // or each answer to an old request would send new ones into the cut link
+	}
 	rt.peers.change(func(all map[string]relay) {
 		switch r, ok := all[to]; {
 		case via == "":

@@ -13,14 +13,16 @@ import (
 // links are direct connections that remember their last call, and end it with err.
 type links struct {
 	Peers
-	up   map[string]bool
-	err  error
-	to   string
-	kind uint8
-	body []byte
+	up      map[string]bool
+	pongDue string // from the last peer that was suspected until its pong
+	err     error
+	to      string
+	kind    uint8
+	body    []byte
 }
 
 func (l *links) Up(name string) bool          { return l.up[name] }
+func (l *links) SuspectUntilPong(name string) { l.pongDue = name }
 func (l *links) MayBePaused(name string) bool { return !l.up[name] }
 
 func (l *links) Call(to string, _ peer.Class, kind uint8, body []byte, _ time.Time, done func(peer.Reply)) {
@@ -80,6 +82,13 @@ func TestRelayIsUsedWhileNeeded(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestRelayedPeerHasToAnswerAPing(t *testing.T) {
+	rt, l := routerWithRelay()
+	if rt.SetRelay("n4", ""); l.pongDue != "n2" {
+		t.Errorf("a pong is due from %q", l.pongDue)
+	}
 }
 
 // A caller may repeat only what has certainly not arrived, so a relay must keep the two kinds of failure apart.

@@ -25,6 +25,7 @@ type detectors struct {
 
 func (d *detectors) say(word string) bool    { return slices.Contains(d.words, word) }
 func (d *detectors) Up(string) bool          { return d.say("up") }
+func (d *detectors) SuspectUntilPong(string) {}
 func (d *detectors) MayBePaused(string) bool { return d.say("paused") }
 func (d *detectors) IsDoubted(string) bool   { return d.say("just-back") }
 func (d *detectors) CannotStore() []string   { return d.cannotStore }

@@ -107,7 +107,7 @@ func (p *Participant) callWithCommands(node string, m *Message) (Response, error
 }
 
 // redeliver sends a commit or an abort again until its leader answers, so that a cut link keeps no slot locked. One more
-// try is not enough: a link that is cut in one direction seems to be up whenever an old answer arrives. It gives up on a
+// try is not enough: a link that is cut in one direction can seem to be up when an old answer arrives. It gives up on a
 // leader that is absent.
 func (p *Participant) redeliver(node string, m *Message) locktable.State {
 	for began := time.Now(); time.Since(began) < LockTTL && !p.Leadership.IsAbsent(node); time.Sleep(route.PollInterval) {

@@ -38,6 +38,13 @@ func (l *Peers) Up(name string) bool {
 	return p != nil && p.Up(name)
 }
 
+// SuspectUntilPong is [peer.Peers.SuspectUntilPong].
+func (l *Peers) SuspectUntilPong(name string) {
+	if p := l.now.Load(); p != nil {
+		p.SuspectUntilPong(name)
+	}
+}
+
 // MayBePaused is [peer.Peers.MayBePaused].
 func (l *Peers) MayBePaused(name string) bool {
 	p := l.now.Load()

@@ -113,7 +113,7 @@ const (
 	SuspectAfter = 300 * time.Millisecond
 	suspectLast  = 850 * time.Millisecond
 	// pongNeededAfter is the age from which only a pong ends a suspicion. A peer that hears nothing still answers its
-	// old requests when they time out. Until then any answer ends it, because an overloaded peer's pong waits behind its backlog.
+	// old requests when they time out. Until then any answer ends it, so a busy peer is avoided only while it is silent.
 	pongNeededAfter = time.Second
 	// outageAfter is the silence that counts as an outage, and not as a slow answer to a ping.
 	outageAfter = 2 * time.Second
@@ -222,9 +222,24 @@ func (l *link) hasUnread() bool {
 // the answer ends the suspicion, and at first so does anything else that arrives.
 func (l *link) markSuspect(since int64) {
 	l.suspectedAt.Store(l.now())
+	l.pongDue.Store(true)
 	l.suspect.Store(true)
 	l.send(frame{typ: framePing})
 	if l.lastHeard.Load() > since {
+		l.clearSuspicion()
+	}
+}
+
+// SuspectUntilPong lets only a pong end the latest suspicion of a peer, even if another answer has ended it already. It is for
+// a peer that other nodes reach: the link may then be cut in one direction, and bring only the answers to old requests.
+func (p *Peers) SuspectUntilPong(name string) {
+	l := p.link(name, Foreground)
+	if l == nil || !l.pongDue.Load() {
+		return
+	}
+	l.suspectedAt.Store(l.now() - int64(pongNeededAfter))
+	l.suspect.Store(true)
+	if !l.pongDue.Load() { // it has just come
 		l.clearSuspicion()
 	}
 }

@@ -354,3 +354,31 @@ func TestDeafPeerIsSuspected(t *testing.T) {
 		}
 	})
 }
+
+// In a suspicion's first second, the answer to an old request ends it, unless a pong is demanded.
+func TestSuspectUntilPong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		held := make(chan *Request, 2)
+		a, _ := newNetwork().pair(t, nil, func(r *Request) { held <- r })
+		first, second := start(t, a, "b", "x", 10_000), start(t, a, "b", "y", 10_000)
+		x, y := <-held, <-held
+		gate := x.link.conn.(*conn).freeze()
+		for a.Up("b") {
+			time.Sleep(sweepEvery)
+		}
+		x.Reply(nil)
+		if <-first; !a.Up("b") {
+			t.Error("an answer has not ended a new suspicion")
+		}
+		a.SuspectUntilPong("b")
+		y.Reply(nil)
+		if <-second; a.Up("b") {
+			t.Error("it is up without a pong")
+		}
+		close(gate)
+		time.Sleep(pingAfter)
+		if a.SuspectUntilPong("b"); !a.Up("b") {
+			t.Error("it is suspected after its pong")
+		}
+	})
+}

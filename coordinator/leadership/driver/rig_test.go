@@ -114,6 +114,7 @@ func (n *rigNode) View() route.View { return route.View{Ring: n.ring} }
 func (n *rigNode) Up(name string) bool {
 	return name != n.name && !n.isDown.Load() && !n.all[name].isDown.Load()
 }
+func (n *rigNode) SuspectUntilPong(string)          {}
 func (n *rigNode) Speaks(string, peer.Version) bool { return true }
 func (n *rigNode) Presence(string) peer.Presence    { return peer.Silent }
 func (n *rigNode) MayBePaused(string) bool          { return false }
