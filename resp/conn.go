@@ -202,7 +202,7 @@ func (c *conn) runBatch() bool {
 	}
 	c.s.Counters.AddBatch(b.Now, int64(ran), b.failed, b.Keys.Found, b.Keys.Missed)
 	c.s.Traffic.AddBatch(&b.answered, b.failed, b.lapStart.Sub(c.arrived))
-	last := !waits && c.endsAfter(b)
+	last := !waits && c.endsAfter(c.batch[:ran])
 	if last {
 		output.Cork(c.Conn)
 	}

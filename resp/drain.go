@@ -89,12 +89,20 @@ func (c *conn) draining() (until time.Time, ok bool) {
 }
 
 // endsAfter reports whether the connection ends after the replies to a batch: the server stops,
-// and the client has sent nothing more. After a command such as HELLO or AUTH the connection
-// goes on, since a client that introduces itself will send another command.
-func (c *conn) endsAfter(b *batch) bool {
+// and the client has sent nothing more.
+func (c *conn) endsAfter(batch []proto.Request) bool {
 	_, draining := c.draining()
-	greeting := b.Command != nil && b.Command.Info.Group == "connection" && b.Command.Name != "ping"
-	return draining && !greeting && !c.session.Subscribed && !c.session.Monitor && c.inputDrained()
+	return draining && !c.endsInHandshake(batch) && !c.session.Subscribed && !c.session.Monitor && c.inputDrained()
+}
+
+// endsInHandshake reports whether a batch ends with a command such as HELLO or AUTH, after which a client sends another without
+// a look at its connection. The command may have been refused: libraries try subcommands of CLIENT that few servers have.
+func (c *conn) endsInHandshake(batch []proto.Request) bool {
+	if len(batch) == 0 || len(batch[len(batch)-1].Args) == 0 {
+		return false
+	}
+	row := c.s.Table.FindInternal(batch[len(batch)-1].Args[:1])
+	return row != nil && row.Info.Group == "connection" && row.Name != "ping"
 }
 
 // linger lets the client read its last replies if the server ends the connection while the

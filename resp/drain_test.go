@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring/peer/socket"
 	"github.com/dynaring/dynaring/storage/testenv"
@@ -201,4 +202,18 @@ func TestAStopWaitsForTheRestOfACommand(t *testing.T) {
 		t.Errorf("%q, %v", got, err)
 	}
 	<-ended
+}
+
+// A client library does not expect its connection to end before its first command, even if a part of its handshake is refused.
+func TestEndsInHandshake(t *testing.T) {
+	t.Parallel()
+	c := &conn{s: newFake(t, 1, Options{}).nodes[0].server}
+	for last, want := range map[string]bool{
+		"HELLO 3": true, "HELLO": true, "AUTH": true, "client setinfo LIB-NAME x": true, "CLIENT MAINT_NOTIFICATIONS ON": true,
+		"PING": false, "SET k v": false, "NO-SUCH-COMMAND": false,
+	} {
+		if got := c.endsInHandshake([]proto.Request{{Args: words("HELLO 3")}, {Args: words(last)}}); got != want {
+			t.Errorf("%s: %t", last, got)
+		}
+	}
 }
