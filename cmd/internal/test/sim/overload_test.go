@@ -37,7 +37,7 @@ func TestOverloadRevokesNoEpoch(t *testing.T) {
 					l.slowAll(o.sync, o.delay)
 					l.runDuring(rng, func() {
 						l.startHotScripts(o.hotClients)
-						time.Sleep(lastingFault)
+						time.Sleep(lastingFault) // if it lasted longer, requests would reach their time limit
 						l.slowAll(time.Millisecond, maxDelay)
 						time.Sleep(3 * time.Second) // the backlog has to drain before each contest has enough wins to be judged
 					})
