@@ -59,9 +59,31 @@ func (o *Op) isUnavailable() bool {
 }
 
 // unavailable has the beginnings of the errors that mean that too few nodes were reachable.
-var unavailable = []string{
-	"NOQUORUM", "UNCERTAIN", "LOADING", ErrLost.Error(), ErrNotSent.Error(),
-	"TRYAGAIN an expiry has passed", // the node has reached no majority of clocks since its start
+var unavailable = []string{"NOQUORUM", "UNCERTAIN", "LOADING", ErrLost.Error(), ErrNotSent.Error(), timeUnconfirmed}
+
+// timeUnconfirmed begins the error of a node that has reached no majority of clocks since its start.
+const timeUnconfirmed = "TRYAGAIN an expiry has passed"
+
+// clocksConfirmed checks that timeUnconfirmed comes only between a start and the next time without faults. The node that
+// has started may be any, because commands are forwarded.
+func (c *checker) clocksConfirmed(names []string, steps []Step, ops []*Op) {
+	for _, o := range ops {
+		if !strings.HasPrefix(o.Err, timeUnconfirmed) {
+			continue
+		}
+		w, mayBeUnconfirmed := newFaultState(slices.Clone(names)), false
+		isCalm := func(at time.Duration) bool { return at >= w.changed+detection && len(w.faulty()) == 0 }
+		for _, s := range steps {
+			if s.At > o.End {
+				break
+			}
+			mayBeUnconfirmed = strings.HasPrefix(s.Fault, "start ") || mayBeUnconfirmed && !isCalm(min(s.At, o.Start))
+			w.apply(s)
+		}
+		if !mayBeUnconfirmed || isCalm(o.Start) {
+			c.report("a clock is unconfirmed, though every node has reached all others since its start", o)
+		}
+	}
 }
 
 // faultState is the state of the network and the nodes after the faults so far.

@@ -205,3 +205,18 @@ func TestStrictQuorums(t *testing.T) {
 		}
 	}
 }
+
+func TestUnconfirmedClockNeedsAStart(t *testing.T) {
+	const s = time.Second
+	steps := []Step{
+		{At: 10 * s, Fault: "cut n1 | n2 n3"}, {At: 11 * s, Fault: "crash n1"}, {At: 20 * s, Fault: "start n1"},
+		{At: 50 * s, Fault: "heal"}, {At: 70 * s, Fault: "cut n1 | n2 n3"},
+	}
+	for at, isExplained := range map[time.Duration]bool{15 * s: false, 45 * s: true, 55 * s: true, 65 * s: false, 75 * s: false} {
+		var c checker
+		c.clocksConfirmed([]string{"n1", "n2", "n3"}, steps, []*Op{{Node: "n1", Start: at, End: at + s, Err: timeUnconfirmed}})
+		if (len(c.violations) == 0) != isExplained {
+			t.Errorf("at %v: %q", at, c.violations)
+		}
+	}
+}

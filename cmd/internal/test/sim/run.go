@@ -115,6 +115,7 @@ func (r Run) checkHistory(res Result) []string {
 			rules.Loads = map[string]time.Duration{r.Sites.Late: s.At}
 		}
 	}
+	c.clocksConfirmed(r.names(), res.Steps, res.Ops)
 	return slices.Concat(c.violations, Check(rules, res.Ops), r.writable(res), r.undisturbed(res))
 }
 
