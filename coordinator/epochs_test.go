@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/leadership"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
@@ -626,7 +627,26 @@ func TestSuspectedCoordinatorRenewsInVain(t *testing.T) {
 	})
 }
 
-// An ejected coordinator whose epoch is revoked may wait for its own disk, and renew its locks meanwhile. It loses them.
+// A queued lock request keeps its place while its coordinator is slow to ask again, and loses it once that is suspected.
+func TestSuspectedCoordinatorLosesItsPlace(t *testing.T) {
+	t.Parallel()
+	withEpochs(t, 3, func(r *epochRig) {
+		ask := func(from *node, id byte, kind txn.MessageKind, want locktable.State) {
+			m := &txn.Message{ID: locktable.ID{id}, Kind: kind, Mark: 1, Slots: []uint16{key(ticket).Slot}, Timeout: time.Second}
+			if a, err := from.Call(r.leader.name, m); err != nil || a.State != want {
+				r.t.Fatalf("transaction %d has the state %d, want %d: %v", id, a.State, want, err)
+			}
+		}
+		ask(r.second, 1, txn.MsgLock, locktable.Granted)
+		ask(r.third, 2, txn.MsgLock, locktable.Waiting)
+		_, _ = r.second.Call(r.leader.name, &txn.Message{ID: locktable.ID{1}, Kind: txn.MsgAbort, Timeout: time.Second})
+		ask(r.second, 3, txn.MsgLock, locktable.Waiting)
+		r.whileAbsent(r.third, func() { ask(r.second, 3, txn.MsgContinue, locktable.Granted) })
+	})
+}
+
+// An ejected coordinator whose epoch is revoked may wait for its own disk, and renew its locks meanwhile. It loses them,
+// but not at once: the failover would revoke the epoch of its next try too.
 func TestRevokedEjectedCoordinatorLosesItsLocks(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -642,7 +662,10 @@ func TestRevokedEjectedCoordinatorLosesItsLocks(t *testing.T) {
 						r.leader.Leadership.Depose(r.third.name, time.Now().Add(time.Second))
 					}
 					rival = r.begin((*epochRig).draw, r.leader)
-					time.Sleep(txn.LockTTL / 2)
+					if time.Sleep(txn.LockTTL / 5); len(rival) > 0 {
+						r.t.Error("a transaction that has just begun has lost its locks")
+					}
+					time.Sleep(txn.LockTTL/2 - txn.LockTTL/5)
 					if hasEnded := len(rival) > 0; hasEnded != c.isRevoked {
 						r.t.Errorf("the leader's client has its reply: %t", hasEnded)
 					}

@@ -10,7 +10,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -160,21 +159,20 @@ func findLimit(calls []*command.Call) error {
 	return nil
 }
 
-// queueTTL returns how long a lock request keeps its place if its coordinator does not ask again.
-func (m *Message) queueTTL() time.Duration {
-	if m.implicit && m.Mark <= 1 { // it holds no lock here yet
-		return lockWait + peer.SuspectAfter
-	}
-	return LockTTL
-}
+// stuckAfter is how long an ejected coordinator whose disk works has to end a transaction itself. Ending it here takes
+// a failover, which revokes that node's next epoch too. So without this time, its retries would keep the leaders
+// failing over.
+const stuckAfter = 500 * time.Millisecond
 
 // watchCoordinator ends a transaction once a prober misses its coordinator too, or the coordinator is ejected and its epoch
 // revoked: the members then refuse its commit record, and its own disk may hang. That is safe at any time: see rule 8 of package leadership.
 func (p *Participant) watchCoordinator(id wire.TxnID, l *lockHolder) {
-	switch status := p.router.Status(l.coordinator); {
-	case status.IsEjected() && l.epoch != 0 && p.Leadership.Epochs().IsRevoked(l.coordinator, l.epoch):
+	status := p.router.Status(l.coordinator)
+	mayBeStuck := status.Disk == route.CannotStore || time.Since(l.since) >= stuckAfter
+	switch {
+	case status.IsEjected() && mayBeStuck && l.epoch != 0 && p.Leadership.Epochs().IsRevoked(l.coordinator, l.epoch):
 	case !status.IsSuspected():
-		p.callAsync(l.coordinator, &Message{Kind: MsgRenew}, func(Response, error) {}) // only an unanswered call raises a suspicion
+		p.ping(l.coordinator)
 		return
 	case !p.Leadership.IsAbsent(l.coordinator):
 		return

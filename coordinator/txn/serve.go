@@ -162,11 +162,17 @@ func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHol
 		a.notFree = slices.DeleteFunc(slices.Clone(m.Slots), isFree)
 		m.Slots = slices.DeleteFunc(slices.Clone(m.Slots), func(slot uint16) bool { return !isFree(slot) })
 	}
-	state := t.table.Acquire(m.ID, m.Slots, m.Kind == MsgContinue, time.Now().Add(m.queueTTL()), func() { woken <- struct{}{} })
+	state := t.table.Acquire(m.ID, m.Slots, m.Kind == MsgContinue, time.Now().Add(LockTTL), func() { woken <- struct{}{} })
 	if state == locktable.Waiting && m.Kind == MsgTryLock {
 		t.table.Release(m.ID)
 		t.mu.Unlock()
 		return nil, state
+	}
+	if state == locktable.Waiting && node != "" {
+		if t.waiters == nil {
+			t.waiters = map[wire.TxnID]string{}
+		}
+		t.waiters[m.ID] = node
 	}
 	if !t.checkScheduled {
 		t.checkScheduled = true
@@ -196,7 +202,10 @@ func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHol
 	case l != nil && l.preparing:
 		return nil, locktable.Waiting // a duplicate, or a poll by callWithCommands
 	case l == nil:
-		l = &lockHolder{Lock: quorum.Lock{Txn: p.replica.NewTxn()}, coordinator: node, epoch: m.stamp.Epoch, implicit: m.implicit, released: make(chan struct{})}
+		l = &lockHolder{
+			Lock: quorum.Lock{Txn: p.replica.NewTxn()}, coordinator: node, epoch: m.stamp.Epoch, implicit: m.implicit,
+			since: time.Now(), released: make(chan struct{}),
+		}
 		if m.implicit {
 			l.LimitMemory(implicitMemory)
 		}
@@ -216,6 +225,7 @@ func (p *Participant) expireLocks() {
 	t := p.locks
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	p.dropSuspectedWaiters()
 	if t.checkScheduled = !t.closed && t.table.Len() > 0; !t.checkScheduled {
 		return
 	}
@@ -239,6 +249,28 @@ func (p *Participant) expireLocks() {
 			t.jobs.Go(func() { p.resolveInDoubt(id, l) })
 		}
 	}
+}
+
+// dropSuspectedWaiters ends the queued requests of the coordinators that are suspected, because all behind them would wait
+// for their TTLs. They have prepared nothing here, so a wrong suspicion costs only a retry. The mutex of the locks is held.
+func (p *Participant) dropSuspectedWaiters() {
+	t, pinged := p.locks, map[string]bool{}
+	for id, node := range t.waiters {
+		switch {
+		case t.holders[id] != nil || !t.table.Has(id):
+			delete(t.waiters, id)
+		case p.router.Status(node).IsSuspected():
+			t.table.Release(id)
+		case !pinged[node] && !t.closed:
+			pinged[node] = true
+			t.jobs.Go(func() { p.ping(node) })
+		}
+	}
+}
+
+// ping calls a node, because only an unanswered call raises a suspicion.
+func (p *Participant) ping(node string) {
+	p.callAsync(node, &Message{Kind: MsgRenew}, func(Response, error) {})
 }
 
 func (p *Participant) reportDisk(l *lockHolder) diskReport {

@@ -115,6 +115,9 @@ func (t *Table) Expired(now time.Time) (ids []ID) {
 	return ids
 }
 
+// Has reports whether a transaction holds or awaits locks.
+func (t *Table) Has(id ID) bool { return t.entries[id] != nil }
+
 // Len returns how many transactions hold or await locks.
 func (t *Table) Len() int { return len(t.entries) }
 
