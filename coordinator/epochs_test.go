@@ -645,34 +645,54 @@ func TestSuspectedCoordinatorLosesItsPlace(t *testing.T) {
 	})
 }
 
-// An ejected coordinator whose epoch is revoked may wait for its own disk, and renew its locks meanwhile. It loses them,
-// but not at once: the failover would revoke the epoch of its next try too.
-func TestRevokedEjectedCoordinatorLosesItsLocks(t *testing.T) {
+// An ejected coordinator keeps the locks that it renews, even if its epoch is revoked. It loses the others before their usual TTL.
+func TestEjectedCoordinatorHasToRenew(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct {
-		isRevoked    bool
-		rival, owner string
-	}{"revoked": {true, ":2", ":3"}, "only ejected": {false, ":3", ":2"}} {
-		t.Run(name, func(t *testing.T) {
+	for _, renews := range []bool{true, false} {
+		t.Run(fmt.Sprint("renews=", renews), func(t *testing.T) {
 			withEpochs(t, 3, func(r *epochRig) {
 				var rival <-chan string
 				reply := r.drawLocked(r.third, func() {
-					if r.ejected.Store(r.third.name, true); c.isRevoked {
-						r.leader.Leadership.Step(leadership.PeerResigned{Node: r.third.name})
-						r.leader.Leadership.Depose(r.third.name, time.Now().Add(time.Second))
-					}
+					r.ejected.Store(r.third.name, true)
+					r.leader.Leadership.Step(leadership.PeerResigned{Node: r.third.name})
+					r.leader.Leadership.Depose(r.third.name, time.Now().Add(time.Second))
+					r.fateOf(r.third, fate{loseRequest: !renews}, peer.KindTxn)
+					defer r.setFate(nil)
 					rival = r.begin((*epochRig).draw, r.leader)
-					if time.Sleep(txn.LockTTL / 5); len(rival) > 0 {
-						r.t.Error("a transaction that has just begun has lost its locks")
-					}
-					time.Sleep(txn.LockTTL/2 - txn.LockTTL/5)
-					if hasEnded := len(rival) > 0; hasEnded != c.isRevoked {
+					time.Sleep(3 * txn.LockTTL / 4)
+					if hasEnded := len(rival) > 0; hasEnded == renews {
 						r.t.Errorf("the leader's client has its reply: %t", hasEnded)
 					}
 				})
-				r.want("the leader's client", <-rival, c.rival)
-				r.want("the transaction", reply, c.owner)
+				r.want("the leader's client", <-rival, ":2")
+				r.want("the transaction, which runs again", reply, ":3")
 			})
 		})
 	}
+}
+
+// One member stores the record of an ejected coordinator, and the other refuses it. The coordinator runs the transaction
+// again, and does not wait for its own disk.
+func TestEjectedCoordinatorAvoidsItsHungDisk(t *testing.T) {
+	t.Parallel()
+	withEpochs(t, 3, func(r *epochRig) {
+		r.setSync(r.third.name, 10*time.Second)
+		r.want("a first client", r.draw(r.leader), ":2")
+		time.Sleep(time.Second)
+		r.ejected.Store(r.third.name, true)
+		hasRefused := false
+		r.setFate(func(_, to string, kind uint8) fate {
+			if hasRefused || to != r.second.name || kind != peer.KindCommitRecord {
+				return fate{}
+			}
+			hasRefused = true
+			return fate{code: peer.CodeRevoked}
+		})
+		began := time.Now()
+		r.want("the transaction", r.drawAcrossSlots(r.third), ":3")
+		if took := time.Since(began); took > txn.LockTTL/4 || !hasRefused {
+			r.t.Errorf("it has taken %v; a member has refused its record: %t", took, hasRefused)
+		}
+		r.setSync(r.third.name, 0)
+	})
 }

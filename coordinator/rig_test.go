@@ -51,7 +51,7 @@ type rig struct {
 	tracer     *tracer      // sees every call; nil: none does
 	replyBytes atomic.Int64 // of all calls
 	stores     sync.Map     // by node
-	ejected    sync.Map     // the nodes that have resigned, as the others see it
+	ejected    sync.Map     // the nodes that have resigned
 
 	ahead map[string]time.Duration // how far each node's own clock is; nil: they share one
 

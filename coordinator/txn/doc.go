@@ -42,7 +42,8 @@
 //
 // A participant is a node that leads one of the slots, or holds the commit record ([Participant]):
 //
-//	serve.go          serves the messages, grants slot locks, and expires their TTLs
+//	serve.go          serves the messages, and grants slot locks
+//	expire.go         ends the locks of coordinators that have failed
 //	prepared_reads.go has reads wait for the commits of their keys
 //	leadership.go     its part in package leadership: barriers (pending.go), and the epochs of locks and records
 //	receipts.go       says what has become of a delegated request (packages commitpoint and receipt)

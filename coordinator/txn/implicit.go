@@ -9,12 +9,11 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/budget"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 )
 
 // This file is about implicit transactions, which no client has asked for. Nobody expects their costs, so they take little
-// memory, and their locks do not outlast a coordinator that falls silent.
+// memory and time.
 
 // Implicit says what such a transaction is for. The zero value is that of all others.
 type Implicit uint8
@@ -157,31 +156,4 @@ func findLimit(calls []*command.Call) error {
 		}
 	}
 	return nil
-}
-
-// stuckAfter is how long an ejected coordinator whose disk works has to end a transaction itself. Ending it here takes
-// a failover, which revokes that node's next epoch too. So without this time, its retries would keep the leaders
-// failing over.
-const stuckAfter = 500 * time.Millisecond
-
-// watchCoordinator ends a transaction once a prober misses its coordinator too, or the coordinator is ejected and its epoch
-// revoked: the members then refuse its commit record, and its own disk may hang. That is safe at any time: see rule 8 of package leadership.
-func (p *Participant) watchCoordinator(id wire.TxnID, l *lockHolder) {
-	status := p.router.Status(l.coordinator)
-	mayBeStuck := status.Disk == route.CannotStore || time.Since(l.since) >= stuckAfter
-	switch {
-	case status.IsEjected() && mayBeStuck && l.epoch != 0 && p.Leadership.Epochs().IsRevoked(l.coordinator, l.epoch):
-	case !status.IsSuspected():
-		p.ping(l.coordinator)
-		return
-	case !p.Leadership.IsAbsent(l.coordinator):
-		return
-	}
-	p.locks.mu.Lock()
-	isIdle := l.isIdle()
-	l.resolving = l.resolving || isIdle
-	p.locks.mu.Unlock()
-	if isIdle {
-		p.resolveInDoubt(id, l)
-	}
 }

@@ -162,17 +162,11 @@ func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHol
 		a.notFree = slices.DeleteFunc(slices.Clone(m.Slots), isFree)
 		m.Slots = slices.DeleteFunc(slices.Clone(m.Slots), func(slot uint16) bool { return !isFree(slot) })
 	}
-	state := t.table.Acquire(m.ID, m.Slots, m.Kind == MsgContinue, time.Now().Add(LockTTL), func() { woken <- struct{}{} })
+	state := t.table.Acquire(m.ID, node, m.Slots, m.Kind == MsgContinue, time.Now().Add(LockTTL), func() { woken <- struct{}{} })
 	if state == locktable.Waiting && m.Kind == MsgTryLock {
 		t.table.Release(m.ID)
 		t.mu.Unlock()
 		return nil, state
-	}
-	if state == locktable.Waiting && node != "" {
-		if t.waiters == nil {
-			t.waiters = map[wire.TxnID]string{}
-		}
-		t.waiters[m.ID] = node
 	}
 	if !t.checkScheduled {
 		t.checkScheduled = true
@@ -197,15 +191,12 @@ func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHol
 	switch {
 	case t.isReleased(m.ID), l != nil && (l.ending || l.resolving):
 		return nil, locktable.Lost
-	case t.table.Acquire(m.ID, nil, true, time.Now().Add(LockTTL), nil) != locktable.Granted: // it has expired since the grant
+	case t.table.Renew(m.ID, time.Now().Add(LockTTL)) != locktable.Granted: // it has expired since the grant
 		return nil, locktable.Lost
 	case l != nil && l.preparing:
 		return nil, locktable.Waiting // a duplicate, or a poll by callWithCommands
 	case l == nil:
-		l = &lockHolder{
-			Lock: quorum.Lock{Txn: p.replica.NewTxn()}, coordinator: node, epoch: m.stamp.Epoch, implicit: m.implicit,
-			since: time.Now(), released: make(chan struct{}),
-		}
+		l = &lockHolder{Lock: quorum.Lock{Txn: p.replica.NewTxn()}, coordinator: node, released: make(chan struct{})}
 		if m.implicit {
 			l.LimitMemory(implicitMemory)
 		}
@@ -217,60 +208,6 @@ func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHol
 	}
 	l.preparing = true
 	return l, state
-}
-
-// expireLocks drops the waiters whose TTLs have expired, and resolves such lock holders. It does not wait for
-// the TTL of a coordinator whose process has ended.
-func (p *Participant) expireLocks() {
-	t := p.locks
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	p.dropSuspectedWaiters()
-	if t.checkScheduled = !t.closed && t.table.Len() > 0; !t.checkScheduled {
-		return
-	}
-	time.AfterFunc(ttlCheckInterval, p.expireLocks)
-	for _, id := range t.table.Expired(time.Now()) {
-		l := t.holders[id]
-		if l == nil {
-			t.table.Release(id)
-		} else if l.isIdle() {
-			l.resolving = true
-			t.jobs.Go(func() { p.resolveInDoubt(id, l) })
-		}
-	}
-	for id, l := range t.holders {
-		contact := p.router.Status(l.coordinator).Contact
-		if l.isIdle() && contact != route.Local { // no command goes around a lock, so each ends with its coordinator
-			t.jobs.Go(func() { p.watchCoordinator(id, l) })
-		}
-		if contact == route.Gone && l.isIdle() {
-			l.resolving = true
-			t.jobs.Go(func() { p.resolveInDoubt(id, l) })
-		}
-	}
-}
-
-// dropSuspectedWaiters ends the queued requests of the coordinators that are suspected, because all behind them would wait
-// for their TTLs. They have prepared nothing here, so a wrong suspicion costs only a retry. The mutex of the locks is held.
-func (p *Participant) dropSuspectedWaiters() {
-	t, pinged := p.locks, map[string]bool{}
-	for id, node := range t.waiters {
-		switch {
-		case t.holders[id] != nil || !t.table.Has(id):
-			delete(t.waiters, id)
-		case p.router.Status(node).IsSuspected():
-			t.table.Release(id)
-		case !pinged[node] && !t.closed:
-			pinged[node] = true
-			t.jobs.Go(func() { p.ping(node) })
-		}
-	}
-}
-
-// ping calls a node, because only an unanswered call raises a suspicion.
-func (p *Participant) ping(node string) {
-	p.callAsync(node, &Message{Kind: MsgRenew}, func(Response, error) {})
 }
 
 func (p *Participant) reportDisk(l *lockHolder) diskReport {

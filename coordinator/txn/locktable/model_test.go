@@ -103,12 +103,12 @@ func (p *process) handle(s request) response {
 	if !w.has("locks") {
 		wanted = nil
 	}
-	state := p.table.Acquire(s.id, wanted, s.continues, w.time(lockTTL), func() { woken = true })
+	state := p.table.Acquire(s.id, "", wanted, s.continues, w.time(lockTTL), func() { woken = true })
 	p.after(lockTTL, p.expireLocks)
 	if state == Waiting && s.noWait {
 		p.table.Release(s.id)
 	} else if state == Waiting && p.await(lockWait, func() bool { return woken }) {
-		state = p.table.Acquire(s.id, nil, true, w.time(lockTTL), nil)
+		state = p.table.Renew(s.id, w.time(lockTTL))
 		p.after(lockTTL, p.expireLocks)
 	}
 	if state != Granted {
@@ -315,7 +315,7 @@ func (a *attempt) renewTTLs() {
 		for _, l := range a.participants {
 			if f, asked := l.leader, a.w.now; !a.over && l.until > 0 && a.w.has("renew-ttl") {
 				a.send(f, "renew", func() {
-					if f.after(lockTTL, f.expireLocks); f.table.Acquire(a.id, nil, true, a.w.time(lockTTL), nil) == Granted {
+					if f.after(lockTTL, f.expireLocks); f.table.Renew(a.id, a.w.time(lockTTL)) == Granted {
 						f.send(a.node, "answer", func() { l.until = max(l.until, asked+lockTTL) })
 					}
 				})

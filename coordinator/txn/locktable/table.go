@@ -1,6 +1,7 @@
 package locktable
 
 import (
+	"iter"
 	"slices"
 	"time"
 )
@@ -27,24 +28,24 @@ type Table struct {
 }
 
 type entry struct {
-	id      ID
-	slots   []uint16 // without duplicates
-	granted bool
-	expires time.Time // the end of the TTL, unless it is renewed
-	wake    func()    // called when a waiting transaction is granted its locks
+	id          ID
+	coordinator string
+	slots       []uint16 // without duplicates
+	granted     bool
+	expires     time.Time // the end of the TTL, unless it is renewed
+	wake        func()    // called when a waiting transaction is granted its locks
 }
 
-// Acquire requests locks on slots for a transaction, and extends its TTL to until. With no
-// slots it only renews the TTL. If the result is Waiting, a later Release calls wake when it
-// grants the locks; a nil wake keeps the previous function. continues says that the transaction
-// has called before: if the table no longer knows it, the result is Lost.
-func (t *Table) Acquire(id ID, slots []uint16, continues bool, until time.Time, wake func()) State {
+// Acquire requests locks on slots for a transaction of some coordinator, and extends its TTL to until. If the result is
+// Waiting, a later Release calls wake when it grants the locks; a nil wake keeps the previous function. continues says that the
+// transaction has called before: if the table no longer knows it, the result is Lost.
+func (t *Table) Acquire(id ID, coordinator string, slots []uint16, continues bool, until time.Time, wake func()) State {
 	e := t.entries[id]
 	switch {
 	case e == nil && continues:
 		return Lost
 	case e == nil:
-		e = &entry{id: id}
+		e = &entry{id: id, coordinator: coordinator}
 		if t.entries == nil {
 			t.entries, t.queues = map[ID]*entry{}, map[uint16][]*entry{}
 		}
@@ -65,6 +66,9 @@ func (t *Table) Acquire(id ID, slots []uint16, continues bool, until time.Time, 
 	}
 	return Granted
 }
+
+// Renew only moves the end of a transaction's TTL.
+func (t *Table) Renew(id ID, until time.Time) State { return t.Acquire(id, "", nil, true, until, nil) }
 
 // Release removes a transaction, whether it holds locks or waits, and grants the locks that
 // become free. It reports whether the transaction held its locks.
@@ -115,8 +119,16 @@ func (t *Table) Expired(now time.Time) (ids []ID) {
 	return ids
 }
 
-// Has reports whether a transaction holds or awaits locks.
-func (t *Table) Has(id ID) bool { return t.entries[id] != nil }
+// All returns the holders and waiters, with their coordinators. The caller may release them meanwhile.
+func (t *Table) All() iter.Seq2[ID, string] {
+	return func(yield func(ID, string) bool) {
+		for id, e := range t.entries {
+			if !yield(id, e.coordinator) {
+				return
+			}
+		}
+	}
+}
 
 // Len returns how many transactions hold or await locks.
 func (t *Table) Len() int { return len(t.entries) }

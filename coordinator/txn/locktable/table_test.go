@@ -31,7 +31,7 @@ func TestTable(t *testing.T) {
 			slots := rapid.SliceOfN(rapid.Uint16Range(0, 4), 0, 3).Draw(t, "slots")
 			until := now.Add(time.Duration(rapid.IntRange(1, 5).Draw(t, "time")))
 			ask := func(a *client, continues bool) State {
-				return d.Acquire(a.id, slots, continues, until, func() {
+				return d.Acquire(a.id, "", slots, continues, until, func() {
 					if a.granted {
 						t.Fatal("called twice")
 					}
