@@ -218,7 +218,7 @@ func (g *group) readField(c *collection.Changes, key cache.Key) (*version.Cell, 
 	return content.Cell, err
 }
 
-// packField is setField for a row that the group packs. The row leaves the cache, and its open gate keeps it out until publish.
+// packField is setField for a row that the group packs. The row's gate stays open until publish.
 func (g *group) packField(c *collection.Changes, key cache.Key, was, next *version.Cell) {
 	if !c.PackField(key.Row, key.Uncached, was, next) {
 		return
@@ -226,7 +226,6 @@ func (g *group) packField(c *collection.Changes, key cache.Key, was, next *versi
 	g.countField(c, was, next)
 	if !g.isTxn && !key.Uncached {
 		g.r.cache.BeginWrite(key)
-		g.r.cache.Evict(key)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -375,6 +376,38 @@ func TestRecordsAreStoredWithTheirWrites(t *testing.T) {
 		}
 		if g.requireValue(keyB, "2"); g.CommitRecords().Len() != 2 {
 			t.Errorf("there are %d records", g.CommitRecords().Len())
+		}
+	})
+}
+
+// A held write has so many fields that it packs them. Meanwhile old writes arrive again, which change nothing, but
+// load their fields into the cache.
+func TestHeldWriteReplacesACachedField(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		o := Options{Lanes: 1, CacheBytes: 4 << 20, Knobs: knobs.Default()}
+		o.Knobs.PendingRows = 2 // the head and one field
+		g := startRig(t, storage.Options{}, o)
+		defer g.close()
+		g.writeAll(editOf(keyA, "older", manyNames(1000)...))
+		olds := []*watchedBatch{g.unheld(editOf(keyA, "old", "a")), g.unheld(editOf(keyA, "old", "b")), g.unheld(editOf(keyA, "old", "c"))}
+		held := g.hold(editOf(keyA, "new", "a", "b", "c"))
+		for _, old := range olds {
+			if err := g.apply(old.deltas()...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		held.decide(true)
+		requireState(t, isStored, held)
+		for _, name := range []string{"a", "b", "c"} {
+			cell, err := g.GetProjection(keyA, editOf(keyA, "", name).Projection)
+			if err != nil {
+				t.Fatal(err)
+			}
+			view, _ := cell.View(1)
+			if live := view.Siblings([]byte(name)); len(live) != 1 || string(live[0].Value) != "new" {
+				t.Errorf("field %s has %v", name, live)
+			}
 		}
 	})
 }
