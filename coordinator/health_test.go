@@ -172,6 +172,19 @@ func TestLateSyncIsHedged(t *testing.T) {
 	}
 }
 
+// A leader's sync that fails is replaced as a late one is.
+func TestFailedSyncIsHedged(t *testing.T) {
+	bubbleOne(t, 3, func(r *rig) {
+		r.setFate(nil)
+		owners := r.list("k").Owners
+		r.failSyncs(owners[0])
+		if reply, err := r.nodes[owners[1]].incr("k"); reply != "1" || err != nil || r.count(peer.KindProbe) == 0 {
+			t.Errorf("it answers %q, %v, or no node was asked to sync", reply, err)
+		}
+		time.Sleep(time.Second)
+	})
+}
+
 // If the disk of a key's first owner is full, nothing is stored there, and the next owner leads
 // the slot, whichever node is asked.
 func TestFullDiskIsRoutedAround(t *testing.T) {

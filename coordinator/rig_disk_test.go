@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// disk is a node's disk in memory: it can be slow, and full.
+// disk is a node's disk in memory: it can be slow, full and failing.
 type disk struct {
 	vfs.FS
 
@@ -16,6 +16,7 @@ type disk struct {
 	delay time.Duration // of a sync
 	read  time.Duration // of a read
 	full  bool
+	fails bool // each sync
 }
 
 // minFree is what a node wants to be free.
@@ -27,9 +28,11 @@ func newDisk() *disk {
 		switch op.Kind {
 		case errorfs.OpFileSync, errorfs.OpFileSyncData, errorfs.OpFileSyncTo:
 			d.mu.Lock()
-			delay := d.delay
+			delay, fails := d.delay, d.fails
 			d.mu.Unlock()
-			time.Sleep(delay)
+			if time.Sleep(delay); fails {
+				return errorfs.ErrInjected
+			}
 		case errorfs.OpFileReadAt:
 			d.mu.Lock()
 			delay := d.read
@@ -66,6 +69,14 @@ func (r *rig) setSync(name string, delay time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.delay = delay
+}
+
+// failSyncs has all further syncs of a node fail.
+func (r *rig) failSyncs(name string) {
+	d := r.nodes[name].disk
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.fails = true
 }
 
 // setFull fills a node's disk, or gives it room again, and waits until the node

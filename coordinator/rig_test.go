@@ -239,7 +239,7 @@ func (r *rig) close() {
 	r.stop()
 	r.done.Wait()
 	for _, n := range r.nodes {
-		if err := n.store.Close(); err != nil {
+		if err := n.store.Close(); err != nil && !n.disk.fails {
 			r.t.Error(err)
 		}
 	}

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"errors"
 	"math/bits"
 	"slices"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/fulldisk"
 )
 
@@ -309,8 +311,23 @@ func (c *writeCall) answered(reply peer.Reply) {
 	r.Release()
 }
 
-// durable takes the local replica's own acknowledgement, on a lane or its syncer.
+// durable takes the local replica's own acknowledgement, on a lane or its syncer. If the only sync has failed, that is
+// reported late, so that hedgeSync can have another node sync instead.
 func (r *replication) durable(err error) {
+	if err != nil && r.q.replica.OnlyCoordinatorSyncs() && errors.Is(err, storage.ErrFailed) && r.hasRun() {
+		time.AfterFunc(3*route.MaxHedgeDelay, func() { r.recordOwnAnswer(err) })
+		return
+	}
+	r.recordOwnAnswer(err)
+}
+
+func (r *replication) hasRun() bool {
+	r.Mu.Lock()
+	defer r.Mu.Unlock()
+	return r.stage != queued
+}
+
+func (r *replication) recordOwnAnswer(err error) {
 	defer r.Release()
 	defer r.notify()
 	r.Mu.Lock()
