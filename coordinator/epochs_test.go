@@ -671,6 +671,24 @@ func TestEjectedCoordinatorHasToRenew(t *testing.T) {
 	}
 }
 
+// To be ejected alone costs a coordinator neither its locks nor its turn.
+func TestEjectedCoordinatorCommitsBeforeItsRival(t *testing.T) {
+	t.Parallel()
+	withEpochs(t, 3, func(r *epochRig) {
+		var rival <-chan string
+		reply := r.drawLocked(r.third, func() {
+			r.ejected.Store(r.third.name, true)
+			rival = r.begin((*epochRig).draw, r.leader)
+			time.Sleep(3 * txn.LockTTL / 4)
+			if len(rival) > 0 {
+				r.t.Error("the leader's client has its reply while the key is locked")
+			}
+		})
+		r.want("the leader's client", <-rival, ":3")
+		r.want("the transaction", reply, ":2")
+	})
+}
+
 // One member stores the record of an ejected coordinator, and the other refuses it. The coordinator runs the transaction
 // again, and does not wait for its own disk.
 func TestEjectedCoordinatorAvoidsItsHungDisk(t *testing.T) {
