@@ -236,8 +236,9 @@ bench: requests headline ## All figures of docs/reference/performance.md, and th
 	bin/bench -unsynced -bounded 32
 	bin/bench -unsynced -uncached 16 -disk
 	bin/bench -unsynced -sites -only catch-up -cut 40s
-	bin/bench -unsynced -join 2000
-	bin/bench -moves 480
+	bin/bench -unsynced -uncached 16 -times 100
+	for mib in 2000 10000; do bin/bench -unsynced -join $$mib; done
+	for mib in 480 4800; do bin/bench -moves $$mib; done
 	bin/bench -endurance $(DURATION) -charts docs/images
 
 scale: ## Count the work of simulated clusters of SIZES (members x data), and print the table of docs/design/growth.md
