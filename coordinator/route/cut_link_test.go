@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
@@ -88,6 +89,29 @@ func TestRelayedPeerHasToAnswerAPing(t *testing.T) {
 	rt, l := routerWithRelay()
 	if rt.SetRelay("n4", ""); l.pongDue != "n2" {
 		t.Errorf("a pong is due from %q", l.pongDue)
+	}
+}
+
+// Reads and copies prove no cut link: they also go through their origin when an owner is merely late.
+func TestRelayingPeerHasToAnswerAPing(t *testing.T) {
+	history, err := ring.NewHistory(
+		ring.Event{ID: 1, Time: 1, Kind: ring.Found, Config: &ring.Config{Cluster: 7, N: 3, Placement: ring.PlacementEqual, Partitions: 16}},
+		ring.Event{ID: 2, Time: 2, Kind: ring.Join, Name: "n2", Actor: 100, Weight: 1},
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	members, err := ring.Replay(history)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for kind, want := range map[uint8]string{peer.KindTxn: "n2", peer.KindExec: "n2", peer.KindRead: "", peer.KindApply: ""} {
+		l := &links{}
+		rt := New(Options{Self: "n1"}, nil, l, &detectors{view: View{Ring: members}})
+		relayed := wire.Relayed{From: "n2", Kind: kind}
+		if _, ok := rt.OpenRelayed(relayed.Encode(), &failure{}); !ok || l.pongDue != want {
+			t.Errorf("kind %d: accepted: %t, and a pong is due from %q", kind, ok, l.pongDue)
+		}
 	}
 }
 

@@ -147,6 +147,11 @@ func (rt *Router) OpenRelayed(body []byte, from Answerer) (r wire.Relayed, ok bo
 		from.Fail(peer.CodeNotRelayed, r.From+" is not known as a member here")
 		return r, false
 	}
+	// Only a node that has found the link cut relays these kinds. If it is cut in one direction, this end would
+	// notice a second or more later, since the answers to its old requests still arrive.
+	if r.Kind == peer.KindTxn || r.Kind == peer.KindExec {
+		rt.Direct().SuspectUntilPong(r.From)
+	}
 	rt.opts.OnRelayed(r.From, r.Kind, r.Body)
 	return r, true
 }

@@ -191,7 +191,7 @@ func (l *link) checkSilence(now, tick int64, inFlight, timedOut bool) (again boo
 		s.pinged = false
 		return inFlight
 	case !s.pinged && (timedOut || s.quiet >= int64(pingAfter)):
-		s.pinged, s.ping = true, l.send(frame{typ: framePing})
+		s.pinged, s.ping = true, l.ping()
 	}
 	l.longestSilence.Store(max(l.longestSilence.Load(), s.quiet))
 	return true
@@ -205,7 +205,13 @@ func (l *link) probe(now int64) {
 	}
 	s := &l.silence
 	s.reset(now)
-	s.from, s.pinged, s.ping = now, true, l.send(frame{typ: framePing})
+	s.from, s.pinged, s.ping = now, true, l.ping()
+}
+
+// ping sends a ping, and returns where in the connection's stream it ends.
+func (l *link) ping() uint64 {
+	l.pongDue.Store(true)
+	return l.send(frame{typ: framePing})
 }
 
 // hasUnread reports whether bytes have arrived that the reader has not read yet. Without a socket
@@ -222,16 +228,15 @@ func (l *link) hasUnread() bool {
 // the answer ends the suspicion, and at first so does anything else that arrives.
 func (l *link) markSuspect(since int64) {
 	l.suspectedAt.Store(l.now())
-	l.pongDue.Store(true)
 	l.suspect.Store(true)
-	l.send(frame{typ: framePing})
+	l.ping()
 	if l.lastHeard.Load() > since {
 		l.clearSuspicion()
 	}
 }
 
-// SuspectUntilPong lets only a pong end the latest suspicion of a peer, even if another answer has ended it already. It is for
-// a peer that other nodes reach: the link may then be cut in one direction, and bring only the answers to old requests.
+// SuspectUntilPong suspects a peer that has been silent and still owes its pong, whatever else it answers. It is for a link
+// that is known to fail: if it is cut in one direction, it goes on bringing the answers to old requests.
 func (p *Peers) SuspectUntilPong(name string) {
 	l := p.link(name, Foreground)
 	if l == nil || !l.pongDue.Load() {

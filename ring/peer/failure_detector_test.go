@@ -382,3 +382,26 @@ func TestSuspectUntilPong(t *testing.T) {
 		}
 	})
 }
+
+// Answers to old requests can keep a deaf peer from being suspected at all. Its pong is due all the same.
+func TestPongIsDueBeforeAnySuspicion(t *testing.T) {
+	for _, isDeaf := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			held := make(chan *Request, 1)
+			a, _ := newNetwork().pair(t, nil, func(r *Request) { held <- r })
+			got := start(t, a, "b", "x", 10_000)
+			r := <-held
+			if isDeaf {
+				defer close(r.link.conn.(*conn).freeze())
+			}
+			time.Sleep((pingAfter + SuspectAfter) / 2)
+			r.Reply(nil)
+			if <-got; !a.Up("b") {
+				t.Fatal("it is suspected already")
+			}
+			if a.SuspectUntilPong("b"); a.Up("b") == isDeaf {
+				t.Errorf("deaf: %t, and up: %t", isDeaf, a.Up("b"))
+			}
+		})
+	}
+}
