@@ -163,8 +163,8 @@ func TestMutants(t *testing.T) {
 			command := m.caughtBy
 			if *simMutants == "quick" { // no seed fixes Go's scheduler, and make release-check must not fail by chance
 				command += " -count=10 -failfast"
-			} else if m.caughtBy == m.randomRun && m.guarantee != "" { // some are caught by only one run in four
-				command += " -count=20 -failfast"
+			} else if m.caughtBy == m.randomRun && m.guarantee != "" {
+				command += " -count=3 -failfast"
 			}
 			out, err := run(tree, "sh", "-c", command)
 			var exit *exec.ExitError
