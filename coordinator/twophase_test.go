@@ -413,3 +413,30 @@ func TestCaughtFailureIsNotCommitted(t *testing.T) {
 		}
 	})
 }
+
+// A leader that has refused one transaction goes on serving the others. If that transaction kept to the next owner, it
+// would take its locks in another order than they do.
+func TestRefusedTransactionReturnsToItsLeader(t *testing.T) {
+	t.Parallel()
+	withEpochs(t, 3, func(r *epochRig) {
+		slot, refusals := key(ticket).Slot, new(txn.Refusals)
+		attempt := func() (leader string, err error) {
+			tx := r.third.Begin(txn.Options{Session: txn.Session{Env: &command.Env{}}}, refusals)
+			defer tx.Abort()
+			incr := forward.Command{Slot: slot, Class: command.RMW, Args: requestOf("incr", ticket).Args, InTxn: true, Key: key(ticket)}
+			err = tx.Prepare(t.Context(), &txn.Batch{Exec: forward.Exec{Proto: proto.RESP2, Commands: []forward.Command{incr}}})
+			return tx.LeadersIn(slot, slot)[0], err
+		}
+		view := r.leader.View()
+		r.leader.setView(route.View{Ring: replay(t, settledEvents(t, 3, r.second.name, r.third.name))})
+		if _, err := attempt(); err != txn.ErrRetry {
+			t.Fatalf("a node that is no owner answers %v", err)
+		}
+		r.leader.setView(view)
+		leader, _ := attempt()
+		r.want("the next attempt", leader, r.second.name)
+		time.Sleep(time.Second / 2)
+		leader, _ = attempt()
+		r.want("a later attempt", leader, r.leader.name)
+	})
+}

@@ -2,16 +2,22 @@ package txn
 
 import (
 	"slices"
+	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 )
+
+// refusalMemory is for how long a transaction avoids a node that has refused it, unless the cause is a disk. The node may
+// have refused no other transaction. These then lock the same slots in another order, and only timeouts end that deadlock.
+const refusalMemory = 100 * time.Millisecond
 
 // Refusals are, by slot, the nodes that have answered stateElsewhere, or have no room for a transaction. Its next
 // attempts go to the other owners, which then request the slots' leadership as after any change.
 type Refusals struct {
 	bySlot      map[uint16][]string
 	cannotStore command.Failure // why the last of them has refused, if it cannot store
+	last        time.Time
 }
 
 // add records that a leader has refused its slots.
@@ -19,7 +25,7 @@ func (r *Refusals) add(router *route.Router, l *leader) {
 	if r.bySlot == nil {
 		r.bySlot = map[uint16][]string{}
 	}
-	if r.cannotStore = l.cannotStore; r.cannotStore.Text != "" {
+	if r.cannotStore, r.last = l.cannotStore, time.Now(); r.cannotStore.Text != "" {
 		router.Degrade(l.node, r.cannotStore)
 	}
 	for _, slot := range l.slots {
@@ -30,6 +36,9 @@ func (r *Refusals) add(router *route.Router, l *leader) {
 // route returns the node that is to lead a slot. Once all owners have refused it, they are tried
 // again, unless the cause is a disk. A fallback coordinator can get only the first attempt.
 func (r *Refusals) route(router *route.Router, slot uint16) (node string, err error) {
+	if r.bySlot != nil && r.cannotStore.Text == "" && time.Since(r.last) >= refusalMemory {
+		r.bySlot = nil
+	}
 	if refused := r.bySlot[slot]; len(refused) > 0 {
 		node, asFallback, err := router.RouteAround(slot, command.RMW, refused)
 		for asFallback && r.cannotStore.Text != "" { // the router prefers them to degraded owners, which may still admit what frees space
