@@ -19,6 +19,8 @@ const (
 	lateTimer      = 25 * time.Millisecond
 	starvedCores   = 0.15
 	saturatedShare = 0.6
+	// contendedTimer is how late the timers of a node that is not starved are, if its machine is overloaded.
+	contendedTimer = 10 * time.Millisecond
 	// minPause is the delay of a round that is reported as a pause of the process.
 	minPause = time.Second
 	// minCores is the least quota that a node can work with.
@@ -30,6 +32,7 @@ type selfCheck struct {
 	diskTrouble string // "": none
 	cannotStore bool
 	starved     bool
+	contended   bool
 	saturated   bool
 	length      time.Duration // of the round, without its delay
 	delay       time.Duration // of the whole round, and not only of its timer
@@ -65,6 +68,7 @@ func (o *selfObserver) observe(ctx context.Context) (own selfCheck, err error) {
 		cores := float64(o.CPUTime()-used) / float64(took)
 		own.saturated = cores >= saturatedShare*minCores && cores >= saturatedShare*o.Cores() // an idle node reads no quota
 		own.starved = o.late >= lateTimer && cores < starvedCores && !own.saturated
+		own.contended = o.late >= contendedTimer && cores >= starvedCores
 	}
 	paused := max(o.late, earlier)
 	if paused < lateTimer {

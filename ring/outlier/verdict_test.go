@@ -132,6 +132,12 @@ func TestVerdicts(t *testing.T) {
 		{"saturated", "", "", 3, 3, func(s *site) {
 			s.late, s.own = ofFirst, func(node int) selfCheck { return selfCheck{saturated: node == 0} }
 		}},
+		{"alone has to share its cores", "n0", "late or lost", 5, 3, func(s *site) {
+			s.late, s.own = ofFirst, func(node int) selfCheck { return selfCheck{contended: node == 0} }
+		}},
+		{"alone has its cores to itself", "n0", "late or lost", 5, 3, func(s *site) {
+			s.late, s.own = ofFirst, func(node int) selfCheck { return selfCheck{contended: node != 0} }
+		}},
 	} {
 		s := newSite(c.nodes, c.copies)
 		c.fault(s)
@@ -161,6 +167,36 @@ func TestSharedStallEjectsNobody(t *testing.T) {
 			}
 			s.heal()
 		}
+	}
+}
+
+// If the machines of most nodes are overloaded, the node that happens to be late stays in service.
+func TestSharedOverloadEjectsNobody(t *testing.T) {
+	s, rounds := newSite(5, 3), 0
+	s.own = func(node int) selfCheck { return selfCheck{contended: node < 4 && (rounds+node)%3 == 0} }
+	for ; rounds < 3*probation; rounds++ {
+		if rounds == window {
+			s.late = ofFirst
+		}
+		if ejected := s.run(1); ejected != "" {
+			t.Fatalf("%s is ejected in round %d", ejected, rounds)
+		}
+	}
+}
+
+// A node that loses packets is not sent to look at its firewall, although all its links may stall at once.
+func TestBriefOutageIsNoFirewall(t *testing.T) {
+	s := newSite(3, 3)
+	s.late = ofFirst
+	s.run(window)
+	s.cut = func(_, to int) bool { return to == 0 }
+	for rounds := range unreachableAfter {
+		if s.run(1); !strings.Contains(s.judges[0].reason(), "late or lost") {
+			t.Fatalf("after %d rounds: %s", rounds+1, s.judges[0].reason())
+		}
+	}
+	if s.run(troubledAt); !strings.Contains(s.judges[0].reason(), "cannot reach it") {
+		t.Error(s.judges[0].reason())
 	}
 }
 
