@@ -115,7 +115,7 @@ func TestGuaranteesHaveMutants(t *testing.T) {
 	if len(rows) == 0 {
 		t.Fatal("the manual has no table of guarantees")
 	}
-	random := regexp.MustCompile(`sim -short -run 'Test(Random|Bank|Backups|Linearizability|StrictKeysUnderAnyFaults)\$`)
+	random := regexp.MustCompile(`sim -short -run 'Test(Random|RandomSites|Bank|Backups|Linearizability|StrictKeysUnderAnyFaults)\$`)
 	for _, row := range rows {
 		if !slices.ContainsFunc(all, func(m mutation) bool {
 			return m.guarantee != "" && strings.HasPrefix(row[1], m.guarantee) && m.violation != "" && random.MatchString(m.randomRun)
