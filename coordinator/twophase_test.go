@@ -414,9 +414,9 @@ func TestCaughtFailureIsNotCommitted(t *testing.T) {
 	})
 }
 
-// A leader that has refused one transaction goes on serving the others. If that transaction kept to the next owner, it
-// would take its locks in another order than they do.
-func TestRefusedTransactionReturnsToItsLeader(t *testing.T) {
+// A leader that has refused one transaction may go on serving the others. If that transaction kept to the next owner, it
+// would take its locks in another order than they do. But it gets past a leader that goes on refusing, however slow it is.
+func TestRefusedTransactionReturnsOnce(t *testing.T) {
 	t.Parallel()
 	withEpochs(t, 3, func(r *epochRig) {
 		slot, refusals := key(ticket).Slot, new(txn.Refusals)
@@ -427,16 +427,14 @@ func TestRefusedTransactionReturnsToItsLeader(t *testing.T) {
 			err = tx.Prepare(t.Context(), &txn.Batch{Exec: forward.Exec{Proto: proto.RESP2, Commands: []forward.Command{incr}}})
 			return tx.LeadersIn(slot, slot)[0], err
 		}
-		view := r.leader.View()
-		r.leader.setView(route.View{Ring: replay(t, settledEvents(t, 3, r.second.name, r.third.name))})
-		if _, err := attempt(); err != txn.ErrRetry {
-			t.Fatalf("a node that is no owner answers %v", err)
+		r.leader.setView(route.View{Ring: replay(t, settledEvents(t, 3, r.second.name, r.third.name))}) // it is no owner there
+		for i, want := range []*node{r.leader, r.second, r.leader, r.second, r.second} {
+			if leader, err := attempt(); leader != want.name || (err != nil) != (want == r.leader) {
+				t.Fatalf("attempt %d goes to %s, and gets %v; want it at %s", i+1, leader, err, want.name)
+			}
+			if i > 0 {
+				time.Sleep(time.Second / 2)
+			}
 		}
-		r.leader.setView(view)
-		leader, _ := attempt()
-		r.want("the next attempt", leader, r.second.name)
-		time.Sleep(time.Second / 2)
-		leader, _ = attempt()
-		r.want("a later attempt", leader, r.leader.name)
 	})
 }

@@ -8,9 +8,10 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 )
 
-// refusalMemory is for how long a transaction avoids a node that has refused it, unless the cause is a disk. The node may
+// secondChanceAfter is when a transaction returns to the nodes that have refused it, unless the cause is a disk. They may
 // have refused no other transaction. These then lock the same slots in another order, and only timeouts end that deadlock.
-const refusalMemory = 100 * time.Millisecond
+// It returns only once, or a slow script would never get past a node that goes on refusing.
+const secondChanceAfter = 100 * time.Millisecond
 
 // Refusals are, by slot, the nodes that have answered stateElsewhere, or have no room for a transaction. Its next
 // attempts go to the other owners, which then request the slots' leadership as after any change.
@@ -18,6 +19,7 @@ type Refusals struct {
 	bySlot      map[uint16][]string
 	cannotStore command.Failure // why the last of them has refused, if it cannot store
 	last        time.Time
+	hasReturned bool // see secondChanceAfter
 }
 
 // add records that a leader has refused its slots.
@@ -36,8 +38,8 @@ func (r *Refusals) add(router *route.Router, l *leader) {
 // route returns the node that is to lead a slot. Once all owners have refused it, they are tried
 // again, unless the cause is a disk. A fallback coordinator can get only the first attempt.
 func (r *Refusals) route(router *route.Router, slot uint16) (node string, err error) {
-	if r.bySlot != nil && r.cannotStore.Text == "" && time.Since(r.last) >= refusalMemory {
-		r.bySlot = nil
+	if r.bySlot != nil && !r.hasReturned && r.cannotStore.Text == "" && time.Since(r.last) >= secondChanceAfter {
+		r.bySlot, r.hasReturned = nil, true
 	}
 	if refused := r.bySlot[slot]; len(refused) > 0 {
 		node, asFallback, err := router.RouteAround(slot, command.RMW, refused)
