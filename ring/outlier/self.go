@@ -65,10 +65,7 @@ func (o *selfObserver) observe(ctx context.Context) (own selfCheck, err error) {
 	own.delay, o.ended = time.Since(o.ended)-own.length, time.Now()
 	took, earlier := o.ended.Sub(began), o.late
 	if o.late = took - own.length; o.CPUTime != nil {
-		cores := float64(o.CPUTime()-used) / float64(took)
-		own.saturated = cores >= saturatedShare*minCores && cores >= saturatedShare*o.Cores() // an idle node reads no quota
-		own.starved = o.late >= lateTimer && cores < starvedCores && !own.saturated
-		own.contended = o.late >= contendedTimer && cores >= starvedCores
+		o.judgeCPU(&own, float64(o.CPUTime()-used)/float64(took))
 	}
 	paused := max(o.late, earlier)
 	if paused < lateTimer {
@@ -80,4 +77,11 @@ func (o *selfObserver) observe(ctx context.Context) (own selfCheck, err error) {
 		own.diskTrouble = cause
 	}
 	return own, nil
+}
+
+// judgeCPU judges a round in which the node has used so many cores.
+func (o *selfObserver) judgeCPU(own *selfCheck, cores float64) {
+	own.saturated = cores >= saturatedShare*minCores && cores >= saturatedShare*o.Cores() // an idle node reads no quota
+	own.starved = o.late >= lateTimer && cores < starvedCores && !own.saturated
+	own.contended = o.late >= contendedTimer && cores >= starvedCores
 }

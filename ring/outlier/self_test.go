@@ -39,3 +39,23 @@ func TestSaturationFollowsTheQuota(t *testing.T) {
 		}
 	})
 }
+
+// A node whose timer is late waits for a processor. Whether it is starved depends on how much of one it gets.
+func TestLateTimers(t *testing.T) {
+	for _, c := range []struct {
+		late               time.Duration
+		cores              float64
+		starved, contended bool
+	}{
+		{0, 0.3, false, false},
+		{contendedTimer, 0.3, false, true},
+		{lateTimer, 0.3, false, true},
+		{contendedTimer, 0.05, false, false},
+		{lateTimer, 0.05, true, false},
+	} {
+		o, own := selfObserver{Cores: func() float64 { return 2 }, late: c.late}, selfCheck{}
+		if o.judgeCPU(&own, c.cores); own.starved != c.starved || own.contended != c.contended {
+			t.Errorf("%v late with %v cores: %+v", c.late, c.cores, own)
+		}
+	}
+}

@@ -173,13 +173,22 @@ func TestSharedStallEjectsNobody(t *testing.T) {
 // If the machines of most nodes are overloaded, the node that happens to be late stays in service.
 func TestSharedOverloadEjectsNobody(t *testing.T) {
 	s, rounds := newSite(5, 3), 0
-	s.own = func(node int) selfCheck { return selfCheck{contended: node < 4 && (rounds+node)%3 == 0} }
+	s.late, s.own = ofFirst, func(node int) selfCheck { return selfCheck{contended: node < 4 && (rounds+node)%2 == 0} }
 	for ; rounds < 3*probation; rounds++ {
-		if rounds == window {
-			s.late = ofFirst
-		}
 		if ejected := s.run(1); ejected != "" {
 			t.Fatalf("%s is ejected in round %d", ejected, rounds)
+		}
+	}
+}
+
+func TestSharedOverloadBringsNoEjectedNodeBack(t *testing.T) {
+	s := newSite(5, 3)
+	s.late = ofFirst
+	s.run(window)
+	s.own = func(int) selfCheck { return selfCheck{contended: true} }
+	for rounds := range probation {
+		if s.run(1) != "n0" {
+			t.Fatalf("it is back in round %d", rounds)
 		}
 	}
 }
