@@ -209,6 +209,24 @@ func TestBriefOutageIsNoFirewall(t *testing.T) {
 	}
 }
 
+// A hiccup of a healthy node does not give a hung disk its slots back. A lasting fault of that node does.
+func TestHiccupBringsNoEjectedNodeBack(t *testing.T) {
+	s := newSite(3, 3)
+	s.own = troubled(1)
+	s.run(window)
+	for rounds := range 2 * window {
+		if s.own = troubled(1); rounds < troubledAt {
+			s.own = troubled(2)
+		}
+		if s.run(1) != "n0" {
+			t.Fatalf("it is back in round %d", rounds)
+		}
+	}
+	if s.own = troubled(2); s.run(2*window) != "" {
+		t.Error("it stays out although n1 is no better")
+	}
+}
+
 // An ejected node returns when another one dies, but not because it is cut off itself.
 func TestEjectedNodeIsNeeded(t *testing.T) {
 	s := newSite(3, 3)
