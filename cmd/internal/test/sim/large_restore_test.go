@@ -113,9 +113,10 @@ func TestLargeRestoreOfOtherTypes(t *testing.T) {
 	})
 }
 
-// awaitPendingIntents waits until a node's disk has so many keys with a pending intent.
+// awaitPendingIntents waits until a node's disk has so many keys with a pending intent. The commit of a RESTORE can follow its
+// first intent within 100 ms.
 func (s *siteRun) awaitPendingIntents(node string, want int) {
-	for began := time.Now(); s.pendingIntents(node) < want; time.Sleep(100 * time.Millisecond) {
+	for began := time.Now(); s.pendingIntents(node) < want; time.Sleep(20 * time.Millisecond) {
 		if time.Since(began) > time.Minute {
 			s.t.Fatalf("%s has not had %d pending intents", node, want)
 		}
