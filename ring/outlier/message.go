@@ -27,13 +27,14 @@ type report struct {
 }
 
 const (
-	flagTroubled    = 1 << iota // the sender may be about to be ejected
-	flagUnreachable             // it has had no connection to the receiver that works, for some rounds
-	flagCannotStore             // its disk is full, fails or hangs
-	flagBrokenLink              // it cannot reach one of its neighbours, or the other way round
-	flagFindsSlow               // the receiver answers it, but not quickly
-	flagSlow                    // it is the last choice as a leader: see [judge.judgeSlowness]
-	flagContended               // it waits for a processor: see [judge.sharesOverload]
+	flagTroubled        = 1 << iota // the sender may be about to be ejected
+	flagUnreachable                 // it has no connection to the receiver that works
+	flagCannotStore                 // its disk is full, fails or hangs
+	flagBrokenLink                  // it cannot reach one of its neighbours, or the other way round
+	flagFindsSlow                   // the receiver answers it, but not quickly
+	flagSlow                        // it is the last choice as a leader: see [judge.judgeSlowness]
+	flagContended                   // it waits for a processor: see [judge.sharesOverload]
+	flagLongUnreachable             // flagUnreachable has held for [unreachableAfter] rounds
 )
 
 // padding makes a message larger than a packet. So a node that loses only large packets is found out by all members
